@@ -48,6 +48,9 @@ func TestWarningsAboutWhatIsNotSharedFairly(t *testing.T) {
 		{"fair_share: {by: cost}, limits: {cost_rate: 9/s}", nil},
 		{"fair_share: true, plans: {default: {cost_rate: 9/s}}", nil},
 		{"limits: {cost_rate: 9/s}", nil},
+		{"fair_share: {spare_slots: true}", nil},
+		{"fair_share: {spare_slots: true, enabled: false}", []string{"spare_slots"}},
+		{"fair_share: {spare_slots: true}, single_active_consumer: true", []string{"spare_slots"}},
 	} {
 		_, warnings, err := Parse("f", []byte("nats: {url: nats://n}\nqueues: [{name: q, "+c.settings+"}]"), nil)
 		if err != nil || len(warnings) != len(c.want) {

@@ -25,7 +25,7 @@ type declaration struct {
 	slots   int
 	worker  *inflight.Worker
 	pulls   int         // how many pulls of the session are open
-	askedAt time.Time   // when the last one ended
+	askedAt time.Time   // when the last one ended, if it found no job
 	unwatch func() bool // cancels the callback for the session's end
 }
 
@@ -62,14 +62,18 @@ func (c *Capsule) declare(r *Request) *declaration {
 	return d
 }
 
-// notePullEnded records the end of a pull. d is the result of Capsule.declare for it.
-func (k *capacity) notePullEnded(d *declaration, now time.Time) {
+// notePullEnded records the end of a pull.
+func (k *capacity) notePullEnded(p *pull, now time.Time) {
+	d := p.declaration
 	if d == nil {
 		k.undeclaredAt = now
 		return
 	}
 	d.pulls--
-	d.askedAt = now
+	d.askedAt = time.Time{}
+	if len(p.messages) == 0 && !p.abandoned {
+		d.askedAt = now
+	}
 }
 
 func (c *Capsule) undeclare(session context.Context) {

@@ -175,6 +175,7 @@ type pull struct {
 	mayAwaitLease  bool // noWait, and the capsule was not asking for a lease when it arrived
 	settled        bool // the settlements sent with it are done, or have timed out
 	acksQueued     bool // see Request.Acks
+	abandoned      bool // the worker has hung up
 	ended          bool
 	answer         chan<- []*broker.Message
 }
@@ -272,7 +273,10 @@ func (c *Capsule) Pull(ctx context.Context, r Request) ([]*broker.Message, error
 				c.pollConstrained()
 			})
 		case <-ctx.Done():
-			c.update(func(time.Time) { c.finishPull(p) })
+			c.update(func(time.Time) {
+				p.abandoned = true
+				c.finishPull(p)
+			})
 			if got := <-answer; len(got) > 0 {
 				return got, nil
 			}
@@ -297,7 +301,7 @@ func (c *Capsule) finishPull(p *pull) {
 		return
 	}
 	p.ended = true
-	c.capacity.notePullEnded(p.declaration, time.Now())
+	c.capacity.notePullEnded(p, time.Now())
 	for i, q := range c.pulls {
 		if q == p {
 			c.pulls = append(c.pulls[:i], c.pulls[i+1:]...)

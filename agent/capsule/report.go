@@ -7,8 +7,8 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/core/spare"
 )
 
-// askingFor is how long after its last pull a session's free slots still count. A worker that is stopping or blocked
-// keeps its session, but starts no job.
+// A session's free slots count while it has an open pull, because a worker that is stopping or blocked keeps its session
+// too. After a pull that found no job, they count for askingFor, in case the worker polls.
 const askingFor = time.Second
 
 // backlogTakes is how many takes in a row must leave jobs waiting to show that a queue has a backlog. One does not,
@@ -27,14 +27,14 @@ func (c *Capsule) Slots(queue string) spare.Report {
 	}
 	own := c.sources[i]
 	if c.standsBy(own) {
-		return spare.Report{Slots: own.load.Busy(), Standby: len(c.pulls) > 0}
+		return spare.Report{Slots: own.load.Unsettled(), Standby: len(c.pulls) > 0}
 	}
 	slots, known := c.workerSlots(now)
 	for _, s := range c.sources {
 		// A queue with a backlog takes every slot that is left free. If its slots did not count, the named queue would
 		// leave it one slot after another.
 		if s != own && s.fullTakes < backlogTakes {
-			slots -= s.load.Busy()
+			slots -= s.load.Unsettled()
 		}
 	}
 	return spare.Report{Slots: max(slots, 0), Unknown: !known}
@@ -51,16 +51,23 @@ func (c *Capsule) workerSlots(now time.Time) (slots int, known bool) {
 		if session.Err() != nil { // its jobs may be reported as lost before it is removed
 			continue
 		}
-		jobs := min(d.worker.Occupancy().Jobs, d.slots)
+		jobs := min(d.worker.Unsettled(), d.slots)
 		if running += jobs; d.pulls > 0 || now.Sub(d.askedAt) < askingFor {
 			slots += d.slots
 		} else {
 			slots += jobs
 		}
 	}
-	if now.Sub(k.undeclaredAt) > demandTimeout && c.busySlots() <= running {
+	if now.Sub(k.undeclaredAt) > demandTimeout && c.unsettled() <= running {
 		k.undeclaredAt = time.Time{}
 	}
 	known = k.undeclaredAt.IsZero() && !slices.ContainsFunc(c.pulls, func(p *pull) bool { return p.declaration == nil })
 	return min(slots, c.concurrency), known
+}
+
+func (c *Capsule) unsettled() (n int) {
+	for _, s := range c.sources {
+		n += s.load.Unsettled()
+	}
+	return n
 }

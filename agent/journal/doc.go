@@ -35,9 +35,9 @@
 //
 //	{"v":1,"term":…,"by":"k3xw","n":7,"ops":[{"acked":[17,18]},{"out":[19],"lines":["p0.acme"],"to":"k3xw","take":12}]}
 //
-// Each record also names the [Stream] that it describes, and the [Features] that its leader uses. Fields named Line
-// hold a message's subject without the queue's prefix. An incarnation is one run of an agent's process, and fields
-// named Boot hold its id.
+// Each record also names the [Stream] that it describes, and the [Features] that its leader uses. It can carry
+// the hint [Sharing]. Fields named Line hold a message's subject without the queue's prefix. An incarnation is one run of
+// an agent's process, and fields named Boot hold its id.
 //
 // # Snapshots
 //

@@ -32,9 +32,12 @@ func (q *Queue) resetSpare() {
 	}
 }
 
+// SlotReport says how many of the queue's jobs one agent's workers can run at once.
+type SlotReport = spare.Report
+
 // ReportSlots records how many of the queue's jobs an agent's workers can run at once. boot is the id of the agent's
 // process. A report counts for a few seconds, and only with fair_share.spare_slots.
-func (q *Queue) ReportSlots(now time.Time, boot string, r spare.Report) {
+func (q *Queue) ReportSlots(now time.Time, boot string, r SlotReport) {
 	if q.spare.on {
 		q.advance(now)
 		q.spare.fleet.Record(q.at, boot, r, q.jobs.Holds(boot))

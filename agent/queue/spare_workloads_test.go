@@ -11,6 +11,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent/internal/core/spare"
 	"github.com/fairlead/fairlead/config"
+	"github.com/fairlead/fairlead/internal/longtest"
 )
 
 // initQueue returns the queue that fairlead init writes.
@@ -234,15 +235,16 @@ func TestBesideSlowJobsAQuietTenantHardlyWaits(t *testing.T) {
 		{"hang-burst with a change of leader", 20, func(w *workload) {
 			hangBurst(15)(w)
 			w.after(150*time.Second, func() {
-				sharing := w.q.state.Sharing // a record carries it, and a snapshot does not
 				w.restart()
-				w.q.spare.rule = spare.Resume(sharing)
 				w.q.ReportSlots(w.now, "b", spare.Report{Slots: w.slots})
 			})
 		}, never, time.Second},
 		{"import-slow", 20, importSlow, 100 * time.Millisecond, never},
 	} {
 		t.Run(row.name, func(t *testing.T) {
+			if row.slots > 20 {
+				longtest.Only(t)
+			}
 			meets := func(def config.Queue) bool {
 				w := newWorkload(t, def, row.slots, 1)
 				row.load(w)
@@ -282,6 +284,9 @@ func TestSpareSlotsCostLittle(t *testing.T) {
 		}, 85},
 	} {
 		t.Run(row.name, func(t *testing.T) {
+			if row.slots > 20 {
+				longtest.Only(t)
+			}
 			w := newWorkload(t, initQueue(t), row.slots, 1)
 			row.load(w)
 			o := w.run()

@@ -96,6 +96,7 @@ func (s *stream) restart() {
 	if err != nil {
 		s.t.Fatal(err)
 	}
+	state.Sharing = s.q.state.Sharing // records carry it, and snapshots do not
 	threshold := s.q.pooled.threshold
 	s.q, s.kept = New(s.q.def, state, s.now), Effects{}
 	s.q.pooled.threshold = threshold

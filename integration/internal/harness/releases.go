@@ -17,11 +17,12 @@ const (
 	WithEvents    = "355ce08d"
 	WithSteps     = "85292a10"
 	WithSignals   = "9e4a1be9"
+	WithFollowUps = "340faac2"
 )
 
 // JournalReleases lists the releases that can share a queue with the code under test. They are the commits in
 // .ci/releases.
-var JournalReleases = []string{JournalV1, WithJobTable, WithErasures, WithEvents, WithSteps, WithSignals}
+var JournalReleases = []string{JournalV1, WithJobTable, WithErasures, WithEvents, WithSteps, WithSignals, WithFollowUps}
 
 // ReleaseTree returns a folder with the source of an earlier commit and its agent, named fairlead.
 // A checkout without that commit skips the test, except in CI. Building a release makes any test a long one.

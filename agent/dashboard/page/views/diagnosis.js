@@ -27,9 +27,10 @@ function tenantVerdict(queue, ...lead) {
   const time = noisy.work?.time_share ?? 0;
   const shared = queue.share_by === 'cost' ? `${percent(noisy.work?.cost_share ?? 0)} of the cost` : `${percent(noisy.share)} of the deliveries`;
   const used = !queue.local && (time >= noisy.fair_share || queue.share_by === 'time') ? `${percent(time)} of the worker time` : shared;
+  const remedies = ' If slow jobs hold the slots, set fair_share.spare_slots, a timeout, or a plan with in_flight.';
   const others = quiet.deliveries
     ? ` Quiet tenants wait ${span(quiet.waited_seconds)} on average.`
-    : quiet.waiting > 0 && queue.window_seconds > 0 && ` Quiet tenants have ${count(quiet.waiting)} waiting, and none started in the last seconds.`;
+    : quiet.waiting > 0 && queue.window_seconds > 0 && ` Quiet tenants have ${count(quiet.waiting)} waiting, and none started in the last seconds.${remedies}`;
   const figures = ` noisy: ${count(noisy.waiting)} waiting and ${used} (fair share: ${percent(noisy.fair_share)}).`;
   const action = only && button('Change this tenant…', () => changeTenant(queue, only), 'act.primary');
   return banner('verdict.warn', `${queue.name} tenant ${only ? only.key : ''}`, [...lead, ...who, figures, others], action);

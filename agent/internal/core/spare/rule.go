@@ -32,6 +32,7 @@ type Tenant struct {
 	backlogSince journal.Instant // since when it has had waiting jobs; 0 if it has none
 	quietSlots   int32           // its part of Rule.quietSlots
 	earned       int32           // the starts that its quick jobs have earned
+	quick        bool            // see IsQuick
 	competes     bool            // it counts in Rule.competing
 	runsSlowJob  bool            // as of the last sample
 }
@@ -45,21 +46,16 @@ func (t *Tenant) NoteEnd(started, now journal.Instant, slots int) {
 	switch {
 	case now.Sub(started) >= QuickJob:
 		t.earned = 0
-	case !t.runsSlowJob && t.backlogSince != 0 && started >= t.backlogSince:
+	case t.backlogSince != 0 && started > t.backlogSince:
 		t.earned = int32(min(int(t.earned)+startsPerQuickJob, slots))
 	}
 }
 
-// SetRunsSlowJob records whether one of the tenant's running jobs has become slow. Such a tenant earns nothing. Otherwise
-// a backlog of quick and hanging jobs would fill every slot with the hanging ones.
-func (t *Tenant) SetRunsSlowJob(slow bool) {
-	if t.runsSlowJob = slow; slow {
-		t.earned = 0
-	}
-}
+// SetRunsSlowJob records whether one of the tenant's running jobs has become slow.
+func (t *Tenant) SetRunsSlowJob(slow bool) { t.runsSlowJob = slow }
 
-// IsQuick reports whether the tenant's quick jobs have earned it a start.
-func (t *Tenant) IsQuick() bool { return t.earned > 0 }
+// IsQuick reports whether the tenant's quick jobs let it take a kept slot, as of the last [Rule.Update].
+func (t *Tenant) IsQuick() bool { return t.quick }
 
 // Activity counts a tenant's jobs in all levels.
 type Activity struct {
@@ -125,6 +121,8 @@ func (r *Rule) Update(now journal.Instant, t *Tenant, a Activity, slots int) {
 	if t.competes {
 		r.competing--
 	}
+	// Without the second condition, a backlog of quick and hanging jobs would fill every slot with the hanging ones.
+	t.quick = t.earned > 0 && (!t.runsSlowJob || a.Running < slots-r.reserved(slots))
 	t.competes = !isQuiet && a.CanStart && (a.Running < few || t.IsQuick())
 	if t.competes {
 		r.competing++

@@ -38,6 +38,7 @@ func (j *Job) Assign(load *Load, w *Worker) bool {
 	j.load, j.worker = load, w
 	load.jobs.Add(1)
 	load.busy.Add(1)
+	j.countUnsettled(1)
 	return true
 }
 
@@ -46,6 +47,20 @@ func (j *Job) Assign(load *Load, w *Worker) bool {
 func (j *Job) Vacate() {
 	if j != nil && j.load != nil && !j.vacated.Swap(true) {
 		j.load.busy.Add(-1)
+	}
+}
+
+// leave stops counting the job as unsettled, unless that has happened before.
+func (j *Job) leave() {
+	if j.load != nil && !j.settling {
+		j.countUnsettled(-1)
+	}
+}
+
+func (j *Job) countUnsettled(n int64) {
+	j.load.unsettled.Add(n)
+	if j.worker != nil {
+		j.worker.unsettled.Add(n)
 	}
 }
 
@@ -79,6 +94,7 @@ func (t *Table) Adopt(seq uint64, token journal.Delivery, take uint64) {
 // on, the table ignores it if the leader revokes that delivery.
 func (t *Table) Settling(seq uint64, token journal.Delivery) {
 	if j := t.find(seq, token); j != nil {
+		j.leave()
 		j.settling = true
 	}
 }
@@ -158,6 +174,7 @@ func (t *Table) remove(seq uint64) {
 	}
 	delete(t.jobs, seq)
 	if j.load != nil {
+		j.leave()
 		j.worker.release(j.risk)
 		j.Vacate()
 		j.load.jobs.Add(-1)

@@ -10,10 +10,13 @@ import (
 
 // Load is a counter of jobs in flight. A job counts from the call of [Job.Assign] until it leaves its [Table]. The zero
 // value is ready to use.
-type Load struct{ jobs, busy atomic.Int64 }
+type Load struct{ jobs, busy, unsettled atomic.Int64 }
 
 // Busy is like [Load.Jobs], but leaves out the jobs for which [Job.Vacate] was called.
 func (l *Load) Busy() int { return int(l.busy.Load()) }
+
+// Unsettled is like [Load.Jobs], but leaves out the jobs whose settlements are on their way to the leader.
+func (l *Load) Unsettled() int { return int(l.unsettled.Load()) }
 
 // Jobs returns the number of in-flight jobs that count in this load.
 func (l *Load) Jobs() int { return int(l.jobs.Load()) }
@@ -22,6 +25,8 @@ func (l *Load) Jobs() int { return int(l.jobs.Load()) }
 // together. The zero value is an idle worker. A nil Worker represents an app without a session, which cannot be
 // isolated and accepts every job.
 type Worker struct {
+	unsettled atomic.Int64
+
 	mu        sync.Mutex
 	occupancy queue.Company
 	holder    any // see Reserve
@@ -43,6 +48,14 @@ func (w *Worker) Occupancy() Occupancy {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return Occupancy{Jobs: w.occupancy.Jobs, Accepts: w.occupancy.Accepts(), Exclusive: w.occupancy.Exclusive()}
+}
+
+// Unsettled returns the number of the worker's jobs whose settlements are not yet on their way to the leader.
+func (w *Worker) Unsettled() int {
+	if w == nil {
+		return 0
+	}
+	return int(w.unsettled.Load())
 }
 
 // HasRoom records that the worker has asked for n more jobs. The worker must then have slots for its running jobs and

@@ -33,6 +33,9 @@ func (rep *Reporter) capsuleQueues(cc config.Capsule, st capsule.Status) []api.C
 				q.Why = "no waiting job can start: " + at.Held[0].Says
 			}
 		}
+		if q.Why != "" && st.InFlight >= st.Concurrency && at.Suggestion != "" { // more slots may not be what helps
+			q.Why += "; " + at.Suggestion
+		}
 		list = append(list, q)
 	}
 	return list

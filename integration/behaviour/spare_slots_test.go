@@ -1,0 +1,142 @@
+package behaviour
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/client"
+	"github.com/fairlead/fairlead/integration/internal/harness"
+)
+
+// hangingFleet runs the queue from init on several agents. The jobs of the tenant "busy" hang until their worker stops.
+type hangingFleet struct {
+	*sharedQueue
+	hanging, quietRuns atomic.Int64
+}
+
+func startHangingFleet(t *testing.T, agents int) *hangingFleet {
+	return &hangingFleet{sharedQueue: startShared(t, harness.StartNATS(t).URL, agents, starterQueue(t))}
+}
+
+// startWorker starts a Go worker at an agent. The returned function stops it, and waits for that.
+func (f *hangingFleet) startWorker(a *harness.Agent, slots int) (stop func()) {
+	ctx, cancel := context.WithCancel(f.Context())
+	handler := func(_ context.Context, m *client.Message) error {
+		if m.Key != "busy" {
+			time.Sleep(100 * time.Millisecond)
+			f.quietRuns.Add(1)
+			return nil
+		}
+		f.hanging.Add(1)
+		defer f.hanging.Add(-1)
+		<-ctx.Done()
+		time.Sleep(time.Second) // the worker stops pulling first, and interrupts its jobs later
+		return client.RetryAfter(0, ctx.Err())
+	}
+	var worker sync.WaitGroup
+	worker.Go(func() {
+		_ = harness.ClientOf(a.Socket).Work(ctx, "q", slots, handler, client.Logger(slog.New(slog.DiscardHandler))) // it ends with ctx
+	})
+	stop = func() { cancel(); worker.Wait() }
+	f.Cleanup(stop)
+	return stop
+}
+
+// wantServed checks how many jobs hang, and that a quiet tenant's job runs beside them within a second.
+func (f *hangingFleet) wantServed(when string, a *harness.Agent, hanging int64) {
+	f.Helper()
+	time.Sleep(3 * time.Second)
+	harness.Equal(f.T, "the hanging jobs "+when, f.hanging.Load(), hanging)
+	before := f.quietRuns.Load()
+	a.Publish("q", "", api.HeaderKey, "quiet")
+	time.Sleep(time.Second)
+	harness.Equal(f.T, "the quiet tenant's runs "+when, f.quietRuns.Load()-before, 1)
+}
+
+func TestAHangingTenantStopsNobodyWhileTheFleetChanges(t *testing.T) {
+	harness.Virtually(t, func(t *testing.T) {
+		f := startHangingFleet(t, 3)
+		var stops []func()
+		for _, a := range f.agents {
+			stops = append(stops, f.startWorker(a, 4))
+		}
+		f.wantServed("at first", f.agents[0], 0)
+		f.publishBusy(100, "")
+		f.wantServed("after the burst", f.agents[0], 11)
+		status := f.agents[1].Queue("q")
+		harness.Equal(t, "the reason", status.HeldBack[0].Because, api.HeldBySpareSlots)
+		harness.Equal(t, "the runnable jobs", status.Runnable, 89)
+		harness.Equal(t, "the warnings", fmt.Sprint(status.Warnings), "[]")
+		for i := range f.agents { // a rolling deploy of the workers
+			next := f.startWorker(f.agents[(i+1)%3], 4)
+			f.wantServed("beside a new worker", f.agents[i], 15)
+			stops[i]()
+			stops[i] = next
+		}
+	})
+}
+
+func TestAHangingTenantStopsNobodyAfterARestart(t *testing.T) {
+	for name, end := range map[string]func(*harness.Agent){"stop": (*harness.Agent).Stop, "kill": func(a *harness.Agent) { a.Kill() }} {
+		harness.RunVirtually(t, name, func(t *testing.T) {
+			f := startHangingFleet(t, 1)
+			stop := f.startWorker(f.agents[0], 8)
+			f.wantServed("at first", f.agents[0], 0)
+			f.publishBusy(100, "")
+			f.wantServed("after the burst", f.agents[0], 7)
+			stop()
+			time.Sleep(time.Minute) // the quiet tenant's jobs leave the stream
+			end(f.agents[0])
+			a := harness.StartAgent(t, f.settings[0])
+			f.startWorker(a, 8)
+			f.wantServed("after the restart", a, 7)
+		})
+	}
+}
+
+func TestALoneTenantFillsEverySlot(t *testing.T) {
+	harness.Virtually(t, func(t *testing.T) {
+		f := startHangingFleet(t, 2)
+		f.publishBusy(100, "")
+		f.startWorker(f.agents[0], 4)
+		f.startWorker(f.agents[1], 4)
+		time.Sleep(time.Second)
+		harness.Equal(t, "the running jobs", f.hanging.Load(), 8)
+	})
+}
+
+func TestNoSlotIsKeptBesideAWorkerThatDeclaresNone(t *testing.T) {
+	harness.Virtually(t, func(t *testing.T) {
+		f := startHangingFleet(t, 1)
+		a := f.agents[0]
+		f.startWorker(a, 4)
+		f.wantServed("at first", a, 0)
+		f.publishBusy(100, "")
+		f.wantServed("after the burst", a, 3)
+		a.App("q").Hold(2)
+		time.Sleep(2 * time.Second)
+		harness.Equal(t, "the hanging jobs", f.hanging.Load(), 4)
+		harness.Equal(t, "the status says why", a.HasWarning("spare_slots has no effect", api.HeaderSlots), true)
+	})
+}
+
+func TestAStandbyRunsTheJobsThatLeaveSlotsFree(t *testing.T) {
+	harness.Virtually(t, func(t *testing.T) {
+		f := startHangingFleet(t, 1)
+		standby := f.settings[0]
+		standby.ID, standby.YAML = "standby", strings.Replace(standby.YAML, "concurrency: 100", "concurrency: 100, consumer_priority: -1", 1)
+		f.startWorker(f.agents[0], 4)
+		f.wantServed("at first", f.agents[0], 0)
+		f.startWorker(harness.StartAgent(t, standby), 4)
+		time.Sleep(time.Minute)
+		f.publishBusy(100, "")
+		f.wantServed("after the burst", f.agents[0], 3+4)
+	})
+}
