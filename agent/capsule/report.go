@@ -46,19 +46,19 @@ func (c *Capsule) standsBy(s *source) bool { return s.standby || c.takesOneJob(s
 // workerSlots returns how many jobs of all queues the workers can run at once. known is false while a worker has not
 // declared its slots.
 func (c *Capsule) workerSlots(now time.Time) (slots int, known bool) {
-	k, running := &c.capacity, 0
+	k, unsettled, running := &c.capacity, c.unsettled(), 0
 	for session, d := range k.sessions { // order does not matter: these are sums
 		if session.Err() != nil { // its jobs may be reported as lost before it is removed
 			continue
 		}
-		jobs := min(d.worker.Unsettled(), d.slots)
+		jobs := min(d.worker.Unsettled(), d.slots, unsettled) // the worker's count includes its process's other sessions
 		if running += jobs; d.pulls > 0 || now.Sub(d.askedAt) < askingFor {
 			slots += d.slots
 		} else {
 			slots += jobs
 		}
 	}
-	if now.Sub(k.undeclaredAt) > demandTimeout && c.unsettled() <= running {
+	if now.Sub(k.undeclaredAt) > demandTimeout && unsettled <= running {
 		k.undeclaredAt = time.Time{}
 	}
 	known = k.undeclaredAt.IsZero() && !slices.ContainsFunc(c.pulls, func(p *pull) bool { return p.declaration == nil })

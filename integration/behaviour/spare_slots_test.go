@@ -62,9 +62,9 @@ func (f *hangingFleet) wantServed(when string, a *harness.Agent, hanging int64) 
 
 func TestAHangingTenantStopsNobodyWhileTheFleetChanges(t *testing.T) {
 	harness.Virtually(t, func(t *testing.T) {
-		f := startHangingFleet(t, 3)
+		f := startHangingFleet(t, 4)
 		var stops []func()
-		for _, a := range f.agents {
+		for _, a := range f.agents[:3] {
 			stops = append(stops, f.startWorker(a, 4))
 		}
 		f.wantServed("at first", f.agents[0], 0)
@@ -74,11 +74,12 @@ func TestAHangingTenantStopsNobodyWhileTheFleetChanges(t *testing.T) {
 		harness.Equal(t, "the reason", status.HeldBack[0].Because, api.HeldBySpareSlots)
 		harness.Equal(t, "the runnable jobs", status.Runnable, 89)
 		harness.Equal(t, "the warnings", fmt.Sprint(status.Warnings), "[]")
-		for i := range f.agents { // a rolling deploy of the workers
-			next := f.startWorker(f.agents[(i+1)%3], 4)
+		for i, stop := range stops { // a rolling deploy, which also replaces the leader
+			f.startWorker(f.agents[(i+3)%4], 4)
 			f.wantServed("beside a new worker", f.agents[i], 15)
-			stops[i]()
-			stops[i] = next
+			stop()
+			f.agents[i].Stop()
+			f.agents[i] = harness.StartAgent(t, f.settings[i])
 		}
 	})
 }
