@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/fairlead/fairlead/agent/broker/deadletters"
@@ -31,14 +32,21 @@ func (c *Client) StepOwner(ctx context.Context, def *config.Queue, m *Message) (
 }
 
 // KeepSteps prepares the dead letter d so that its retry continues its steps, if it has any. Errors wrap those of
-// package wire, or are [stepstore.ErrFull].
+// package wire, or are [stepstore.ErrFull]. The error is [deadletters.ErrNotFound] if the dead letter has gone since it
+// was read, because its steps may have gone with it.
 func (c *Client) KeepSteps(ctx context.Context, d *deadletters.Letter) error {
 	owner := stepstore.OwnerOf(d.Key, d.Seq, d.EnqueuedAt, d.StepsOf)
-	has, err := c.Steps(d.Queue).PrepareHeir(ctx, owner)
+	has, err := c.Steps(d.Queue).PrepareHeir(ctx, owner, d.Seq)
+	if err != nil {
+		return err
+	}
+	if still, err := c.Dead.At(ctx, d.Queue, d.Position); still == nil {
+		return cmp.Or(err, deadletters.ErrNotFound)
+	}
 	if d.StepsOf = ""; has {
 		d.StepsOf = owner.Job()
 	}
-	return err
+	return nil
 }
 
 // passSteps records that the job with the given sequence continues the steps of the dead letter d.

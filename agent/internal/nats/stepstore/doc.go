@@ -2,10 +2,11 @@
 //
 // # Format
 //
-// The stream has three kinds of message. Their subjects begin with the queue's prefix:
+// The stream has four kinds of message. Their subjects begin with the queue's prefix:
 //
 //	step.<tenant>.<job>.<hash>   one step: the body is its value, and the header Fairlead-Step its percent-encoded name
 //	heir.<tenant>.<job>.<seq>    an empty record: the job with this sequence continues these steps
+//	hold.<tenant>.<job>.<seq>    an empty record: the dead letter of the job with this sequence is being retried
 //	ballast.<n>                  zeros: a piece of the reserve, which keeps space for steps in a full NATS
 //
 // <job> is the sequence and the stored time, in nanoseconds, of the job that owns the steps: both in base 36, joined by
@@ -23,6 +24,10 @@
 // A retried dead letter is a new job, an heir. Its header Fairlead-Steps names the job whose steps it continues. The
 // retry records the heir before it deletes the dead letter. The heir's agent repeats that record, in case the retry was
 // interrupted or was made by an older agent.
+//
+// A ring, a purge or an expiry can remove the dead letter during its retry. So the retry first stores a hold, and then
+// checks that the dead letter still exists. A sweep first finds the dead letter gone, and then looks for a hold. Either
+// the retry stops, or the sweep keeps the steps. A hold ends with the record of the heir, or after a minute.
 //
 // # Deleting
 //
@@ -44,5 +49,5 @@
 //   - After a crash, NATS can bring back the steps of a job whose deletion emptied one of its files. No other job can
 //     read them, and the next sweep deletes them again.
 //   - Two deliveries of one job that run at the same time can together exceed the job's limits.
-//   - A retry can lose its steps if its dead letter is purged or expires at the same moment.
+//   - A retry can lose its steps if its dead letter goes at the same moment, and an agent up to 0.8.0 retries or sweeps.
 package stepstore

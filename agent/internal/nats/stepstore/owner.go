@@ -14,6 +14,7 @@ import (
 const (
 	stepToken    = "step"
 	heirToken    = "heir"
+	holdToken    = "hold"
 	reserveToken = "ballast"
 )
 
@@ -53,19 +54,26 @@ func (s *Store) subject(kind, key, job, last string) string {
 	return s.Names.StepPrefix(s.Queue) + kind + "." + tenant + "." + job + "." + last
 }
 
-// parseSubject returns the owner that a message's subject names. For the record of an heir, it also returns the heir's
-// sequence. ok is false if this package would not write that subject.
-func (s *Store) parseSubject(subject string) (o Owner, heir uint64, ok bool) {
+// address is what the subject of a step, an heir or a hold says.
+type address struct {
+	kind  string // the first token
+	owner Owner
+	seq   uint64 // of the heir, or of the job whose dead letter a hold is for
+}
+
+// parseSubject returns false if this package would not write that subject for an owner.
+func (s *Store) parseSubject(subject string) (a address, ok bool) {
 	tokens := strings.Split(strings.TrimPrefix(subject, s.Names.StepPrefix(s.Queue)), ".")
 	if len(tokens) != 4 {
-		return o, 0, false
+		return a, false
 	}
 	key, isKey := names.DecodeKey(tokens[1])
 	o, isJob := parseJob(key, tokens[2])
-	if tokens[0] == heirToken {
-		heir, _ = strconv.ParseUint(tokens[3], 10, 64)
+	a = address{kind: tokens[0], owner: o}
+	if a.kind == heirToken || a.kind == holdToken {
+		a.seq, _ = strconv.ParseUint(tokens[3], 10, 64)
 	}
-	return o, heir, isKey && isJob && (tokens[0] == stepToken || heir > 0)
+	return a, isKey && isJob && (a.kind == stepToken || a.seq > 0)
 }
 
 // hashOf returns the subject token for a step's name. A hash keeps subjects short, and the server has them all in

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strconv"
 	"sync"
-	"sync/atomic"
 
 	"github.com/nats-io/nats.go"
 	"golang.org/x/sync/errgroup"
@@ -54,7 +53,7 @@ func (r *deadRing) addDead(o Owner) {
 
 // dropSurplus drops the dead letters that [storage.Store.Surplus] chooses, and deletes their steps. ended lists the
 // owners that no unfinished job needs. Those without a dead letter must already be deleted.
-func (s *Store) dropSurplus(ctx context.Context, r *deadRing, ended claims, deleted *atomic.Int64) error {
+func (s *Store) dropSurplus(ctx context.Context, r *deadRing, ended claims, results *tally) error {
 	if r == nil || len(r.dead) == 0 {
 		return nil
 	}
@@ -86,11 +85,7 @@ func (s *Store) dropSurplus(ctx context.Context, r *deadRing, ended claims, dele
 					return err
 				}
 			}
-			freed, err := s.deleteUnlessInherited(ctx, o, ended[o])
-			if freed {
-				deleted.Add(1)
-			}
-			return err
+			return s.deleteUnlessRetried(ctx, o, ended[o], results)
 		})
 	}
 	return drops.Wait()

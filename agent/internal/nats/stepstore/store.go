@@ -24,8 +24,6 @@ const (
 	conflictPause = 20 * time.Millisecond
 	// maxConflicts limits those repetitions.
 	maxConflicts = 50
-	// heirMargin is the free space, in bytes, that a retry asks for. It leaves room for other writers meanwhile.
-	heirMargin = 16 << 10
 )
 
 // LimitBytes is the reason that the API gives when the stream is full.
@@ -65,22 +63,6 @@ func (s *Store) Size(ctx context.Context) (messages, last uint64, err error) {
 		return 0, 0, err
 	}
 	return info.State.Messages, info.State.LastSeq, nil
-}
-
-// PrepareHeir reports whether the owner has steps that a retry can pass on. A missing stream counts as empty. If the
-// stream has no room for the record of an heir, it returns [ErrFull], so that the retry can fail before it queues a job.
-func (s *Store) PrepareHeir(ctx context.Context, o Owner) (hasSteps bool, err error) {
-	n, err := s.Wire.CountSubjects(ctx, s.stream(), s.subject(stepToken, o.Key, o.Job(), "*"))
-	if errors.Is(err, wire.ErrStreamMissing) {
-		return false, nil
-	} else if n == 0 || err != nil {
-		return false, err
-	}
-	info, err := s.Wire.Info(ctx, s.stream(), "", 0)
-	if err == nil && info.Config.MaxBytes > 0 && int64(info.State.Bytes) > info.Config.MaxBytes-heirMargin {
-		err = ErrFull
-	}
-	return true, err
 }
 
 // Put stores a step, unless the owner has one of that name. It returns the stored value, and whether this call has
@@ -153,11 +135,11 @@ func (s *Store) Inherited(ctx context.Context, key string, seq uint64) (o Owner,
 	if len(subjects) == 0 {
 		return o, false, err
 	}
-	o, _, ok = s.parseSubject(subjects[0])
-	return o, ok, nil
+	a, ok := s.parseSubject(subjects[0])
+	return a.owner, ok, nil
 }
 
-// Delete removes the owner's steps and the records of its heirs.
+// Delete removes the owner's steps its holds, and the records of its heirs.
 func (s *Store) Delete(ctx context.Context, o Owner) error {
 	_, err := s.Wire.Purge(ctx, s.stream(), 0, s.subject("*", o.Key, o.Job(), "*"))
 	return err

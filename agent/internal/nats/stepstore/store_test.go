@@ -135,6 +135,62 @@ func TestASweepKeepsWhatAJobOrADeadLetterNeeds(t *testing.T) {
 	})
 }
 
+// allEnded is the Ended function of a queue without unfinished jobs.
+func allEnded(_ context.Context, seqs []uint64) ([]uint64, error) { return seqs, nil }
+
+func TestARingFreesTheStepsOfItsOldestDeadLetters(t *testing.T) {
+	withStore(t, func(t *testing.T, s *Store, _ *bubble.NATS) {
+		const size = 10_000
+		must(s.Wire.JS.UpdateStream(t.Context(), jetstream.StreamConfig{Name: s.stream(), Subjects: []string{s.Names.StepPrefix("q") + ">"}, MaxBytes: 9 * size}))
+		for seq := range uint64(4) {
+			put(t, s, job("a", seq+1), "a", strings.Repeat("1", size))
+		}
+		var dropped sync.Map
+		h := Holders{Ended: allEnded, Dead: func(context.Context, string) (map[uint64]bool, error) {
+			return map[uint64]bool{1: true, 2: true, 3: true, 4: true}, nil
+		}}
+		if swept := must(s.Collect(t.Context(), h)); swept.Deleted != 0 {
+			t.Errorf("without a ring, the result is %+v", swept)
+		}
+		h.DropDead = func(_ context.Context, _ string, seq uint64) error { dropped.Store(seq, true); return nil }
+		if swept := must(s.Collect(t.Context(), h)); swept.Deleted != 2 {
+			t.Errorf("with a ring, the result is %+v", swept)
+		}
+		for i, want := range []bool{true, true, false, false} {
+			seq := uint64(i + 1)
+			_, letterGone := dropped.Load(seq)
+			if stepsGone := len(must(s.Read(t.Context(), job("a", seq)))) == 0; letterGone != want || stepsGone != want {
+				t.Errorf("job %d: its dead letter is gone: %v, and its steps: %v", seq, letterGone, stepsGone)
+			}
+		}
+	})
+}
+
+func TestAHoldLastsUntilItsHeirOrForAMinute(t *testing.T) {
+	withStore(t, func(t *testing.T, s *Store, _ *bubble.NATS) {
+		abandoned, renewed, completed := job("a", 1), job("a", 2), job("a", 3)
+		expect := func(when string, want Swept, wantMessages uint64) {
+			t.Helper()
+			swept := must(s.Collect(t.Context(), Holders{Ended: allEnded, Dead: func(context.Context, string) (map[uint64]bool, error) { return nil, nil }}))
+			if messages, _, _ := s.Size(t.Context()); swept != want || messages != wantMessages {
+				t.Errorf("%s: the result is %+v, and %d messages are left", when, swept, messages)
+			}
+		}
+		for _, o := range []Owner{abandoned, renewed, completed} {
+			put(t, s, o, "a", "1")
+			must(s.PrepareHeir(t.Context(), o, o.Seq))
+		}
+		must(0, s.AddHeir(t.Context(), completed, 4))
+		time.Sleep(holdLife - time.Second)
+		must(s.PrepareHeir(t.Context(), renewed, renewed.Seq))
+		expect("within the minute", Swept{Deleted: 1, Held: true}, 4)
+		time.Sleep(time.Second)
+		expect("after the minute", Swept{Deleted: 1, Held: true}, 2)
+		time.Sleep(holdLife)
+		expect("after the renewal's minute", Swept{Deleted: 1}, 0)
+	})
+}
+
 func TestTheReserveIsRefilledAndDrawnPieceByPiece(t *testing.T) {
 	withStore(t, func(t *testing.T, s *Store, _ *bubble.NATS) {
 		for range 2 {

@@ -41,7 +41,14 @@ type claims map[Owner][]uint64
 type Swept struct {
 	Deleted int  // the jobs whose steps were no longer needed, and are gone now
 	Damaged bool // the server counts a message that it cannot read
+	Held    bool // a retry holds steps that nothing else needs, so a later sweep may delete them
 	Reserve bool // the stream has a reserve
+}
+
+// tally collects the results of a sweep's concurrent deletions; see [Swept].
+type tally struct {
+	deleted atomic.Int64
+	held    atomic.Bool
 }
 
 // Sweep is like [Store.Collect], but returns only the error.
@@ -65,7 +72,7 @@ func (s *Store) Collect(ctx context.Context, h Holders) (swept Swept, err error)
 	for o := range all {
 		byTenant[o.Key] = append(byTenant[o.Key], o)
 	}
-	var deleted atomic.Int64
+	var results tally
 	reads, readCtx := errgroup.WithContext(ctx)
 	deletes, deleteCtx := errgroup.WithContext(ctx)
 	reads.SetLimit(maxParallelRequests)
@@ -78,13 +85,7 @@ func (s *Store) Collect(ctx context.Context, h Holders) (swept Swept, err error)
 					ring.addDead(o)
 					continue
 				}
-				deletes.Go(func() error {
-					freed, err := s.deleteUnlessInherited(deleteCtx, o, all[o])
-					if freed {
-						deleted.Add(1)
-					}
-					return err
-				})
+				deletes.Go(func() error { return s.deleteUnlessRetried(deleteCtx, o, all[o], &results) })
 			}
 			return err
 		})
@@ -92,9 +93,9 @@ func (s *Store) Collect(ctx context.Context, h Holders) (swept Swept, err error)
 	err = reads.Wait()
 	err = cmp.Or(deletes.Wait(), err)
 	if err == nil {
-		err = s.dropSurplus(ctx, ring, all, &deleted)
+		err = s.dropSurplus(ctx, ring, all, &results)
 	}
-	swept.Deleted = int(deleted.Load())
+	swept.Deleted, swept.Held = int(results.deleted.Load()), results.held.Load()
 	return swept, err
 }
 
@@ -103,11 +104,12 @@ func (s *Store) scanClaims(ctx context.Context, swept *Swept, ring *deadRing) (c
 	all := claims{}
 	keys := map[string]string{} // a key points into its subject, so keep only one subject for each tenant
 	damaged, err := s.eachSubject(ctx, func(subject string, size int) {
-		o, heir, ok := s.parseSubject(subject)
+		a, ok := s.parseSubject(subject)
 		if !ok {
 			swept.Reserve = swept.Reserve || strings.HasPrefix(subject, s.reserveSubject(""))
 			return
 		}
+		o := a.owner
 		if _, seen := keys[o.Key]; !seen {
 			keys[o.Key] = o.Key
 		}
@@ -115,8 +117,8 @@ func (s *Store) scanClaims(ctx context.Context, swept *Swept, ring *deadRing) (c
 			all[o] = []uint64{o.Seq}
 		}
 		ring.addBytes(o, size)
-		if heir > 0 {
-			all[o] = append(all[o], heir)
+		if a.kind == heirToken {
+			all[o] = append(all[o], a.seq)
 		}
 	})
 	swept.Damaged = damaged
@@ -172,20 +174,31 @@ func (c claims) dropUnfinished(ctx context.Context, h Holders) error {
 	return nil
 }
 
-// deleteUnlessInherited deletes the owner's steps, unless it has an heir that is not among the given jobs. Such an heir
-// comes from a dead letter that was retried during the sweep. It reports whether this call or another one has freed
-// space. The server does not delete a damaged message.
-func (s *Store) deleteUnlessInherited(ctx context.Context, o Owner, checked []uint64) (freed bool, err error) {
+// deleteUnlessRetried deletes the steps of an owner whose dead letters are gone, unless a retry needs them. That retry
+// either holds them, or has recorded an heir that is not among the given jobs. The owner counts as deleted if this call or
+// another one has freed space. The server does not delete a damaged message.
+func (s *Store) deleteUnlessRetried(ctx context.Context, o Owner, checked []uint64, results *tally) error {
 	filter := s.subject("*", o.Key, o.Job(), "*")
 	subjects, err := s.subjects(ctx, filter)
-	if err != nil || len(subjects) == 0 {
-		return err == nil, err
+	if err != nil {
+		return err
+	}
+	if len(subjects) == 0 {
+		results.deleted.Add(1)
+		return nil
 	}
 	for _, subject := range subjects {
-		if _, heir, _ := s.parseSubject(subject); heir > 0 && !slices.Contains(checked, heir) {
-			return false, nil
+		if a, ok := s.parseSubject(subject); ok && a.kind == heirToken && !slices.Contains(checked, a.seq) {
+			return nil
 		}
 	}
+	if held, err := s.isHeld(ctx, subjects); held || err != nil {
+		results.held.Store(true)
+		return err
+	}
 	purged, err := s.Wire.Purge(ctx, s.stream(), 0, filter)
-	return purged > 0, err
+	if purged > 0 {
+		results.deleted.Add(1)
+	}
+	return err
 }

@@ -37,7 +37,7 @@ func (svc *Service) sweepUnlessIdle(ctx context.Context, def *config.Queue, last
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	// A sweep that was already running may have missed the latest activity.
-	if *last = (lastSweep{}); known && err == nil && s.fruitless > earlier && !swept.Damaged {
+	if *last = (lastSweep{}); known && err == nil && s.fruitless > earlier && !swept.Damaged && !swept.Held {
 		*last = lastSweep{now, swept}
 	}
 	return swept, err

@@ -131,7 +131,11 @@ func (r *retry) retryPage(ctx context.Context, page []*deadletters.Letter) (stop
 		}
 		for _, d := range letters {
 			r.next = d.Position + 1
-			if err := r.retryLetter(ctx, d); err != nil && (r.recordFailure(d.Seq, err) || len(r.result.Failed) >= maxFailures) {
+			err := r.retryLetter(ctx, d)
+			if refusal, ok := errors.AsType[*api.Error](err); ok && refusal.Code == api.CodeNotFound {
+				continue // like a letter that had gone before it was loaded
+			}
+			if err != nil && (r.recordFailure(d.Seq, err) || len(r.result.Failed) >= maxFailures) {
 				return true, nil
 			}
 		}
@@ -187,7 +191,7 @@ func (r *retry) retryLetter(ctx context.Context, d *deadletters.Letter) error {
 		return &api.Error{Code: api.CodeQueueFull, Reason: stepstore.LimitBytes, Message: fmt.Sprintf(
 			"the stream for the steps of queue %s is full: raise storage.step_bytes, or retry with --restart to drop the job's steps", r.Queue.Name)}
 	} else if err != nil {
-		return r.BrokerError(err)
+		return r.letterError(d.Seq, err)
 	}
 	receipt, err := r.Broker.RetryDead(ctx, &r.Queue, d, r.level)
 	if errors.Is(err, broker.ErrIDHeld) {
