@@ -3,14 +3,40 @@ package command
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 )
 
-// selectingFlags lists the flags that choose what a command acts on. Whoever gives two values means both. With any other
-// flag, a later value overrides an earlier one, such as the default in a wrapper script.
-var selectingFlags = []string{"all", "error", "group", "id", "key", "kind", "priority", "queue", "reason", "seq", "state", "tenant"}
+// selectingFlags lists the flags that choose the jobs or schedules on which a command acts, by command. Whoever gives two
+// values means both. With any other flag, a later value overrides an earlier one, such as the default in a wrapper script.
+var selectingFlags = map[string][]string{
+	"cancel":           {"id", "key", "kind", "seq"},
+	"dead list":        deadFilterFlags,
+	"dead purge":       deadFilterFlags,
+	"dead retry":       append([]string{"all"}, deadFilterFlags...),
+	"dead show":        deadFilterFlags,
+	"dead summary":     deadFilterFlags,
+	"job":              {"id", "key"},
+	"jobs":             {"id", "key", "kind", "state"},
+	"pause":            {"key", "kind"},
+	"peek":             {"key", "priority"},
+	"purge":            {"key", "kind"},
+	"resume":           {"key", "kind"},
+	"schedules delete": {"key"},
+	"schedules list":   {"key"},
+	"schedules run":    {"key"},
+	"schedules show":   {"key"},
+	"signal":           {"id", "key", "seq"},
+	"wake":             {"all", "id", "key"},
+}
+
+var deadFilterFlags = []string{"error", "group", "id", "key", "kind", "reason", "since", "until"}
+
+func selectsJobs(command *cobra.Command, flag string) bool {
+	return slices.Contains(selectingFlags[strings.TrimPrefix(command.CommandPath(), command.Root().Name()+" ")], flag)
+}
 
 // singleFlag wraps a flag that holds one value, so that a second, different value never replaces the first in silence.
 type singleFlag struct {
@@ -23,7 +49,7 @@ type singleFlag struct {
 func (f *singleFlag) Set(s string) error {
 	switch {
 	case f.earlier == nil || *f.earlier == s:
-	case slices.Contains(selectingFlags, f.name):
+	case selectsJobs(f.command, f.name):
 		return fmt.Errorf("the flag takes only one value, and already has %s: remove one of them, or run the command once for each", quote(*f.earlier))
 	default:
 		f.command.PrintErrf("warning: --%s was given more than once, and only its last value applies\n", f.name)
