@@ -22,7 +22,7 @@ id, whichever tenant the job belongs to.
 
 Waiting and delayed jobs are removed. If a job is running, its handler is told to stop, and the
 handler's result is ignored. Cancelling cannot be undone, but you can publish a new job with the
-same id.`,
+same id. On a terminal, the command asks before it cancels all jobs of a tenant or a kind.`,
 		Example: `  fairlead cancel orders --id order-17 --key acme
   fairlead cancel orders --id order-17 --key ''    # a job without a tenant
   fairlead cancel orders --key acme                # all jobs of this tenant
@@ -34,6 +34,7 @@ same id.`,
 	command.Flags().StringVar(&r.ID, "id", "", "the job's id; without --key, the jobs of all tenants are searched")
 	command.Flags().Var(uint64Flag{&r.Seq, parse.Sequence}, "seq", "the job's sequence number, as printed by publish, pull and peek")
 	kind := addKindFilter(command)
+	yes := command.Flags().Bool("yes", false, "do not ask for confirmation; the command never asks if stdin is not a terminal")
 	command.MarkFlagsOneRequired("id", "seq", "key", "kind")
 	command.MarkFlagsMutuallyExclusive("kind", "id")
 	command.MarkFlagsMutuallyExclusive("kind", "seq")
@@ -47,6 +48,12 @@ same id.`,
 		r.Key = key()
 		if r.Kind, err = kind(); err != nil {
 			return err
+		}
+		if r.ID == "" && r.Seq == 0 && !*yes && isTerminal(a.stdin) {
+			question := fmt.Sprintf("Cancel all waiting, delayed and running jobs of %s?", describeSelection(args[0], r.Key, r.Kind))
+			if !confirm(a.stdin, a.stderr, question) {
+				return errNotConfirmed
+			}
 		}
 		sum, err := a.cancelAll(ctx, c, args[0], r)
 		if err != nil {

@@ -67,7 +67,7 @@ support --kind, the command fails and deletes nothing.`,
 			return explainOlderAgent(err)
 		}
 		return printResult(a, output, sum, func(w io.Writer, p *api.Purged) {
-			fmt.Fprintf(w, "%s: %s removed\n", describePurge(r), countOf(p.Removed, "job"))
+			fmt.Fprintf(w, "%s: %s removed\n", describeSelection(r.Queue, r.Key, r.Kind), countOf(p.Removed, "job"))
 		})
 	})
 	return command
@@ -100,12 +100,12 @@ func countWaiting(ctx context.Context, c *client.Client, queue string, key *stri
 	return 0, nil
 }
 
-// describePurge names the queue, tenant and kind that r selects.
-func describePurge(r client.PurgeRequest) string {
-	if r.Kind != nil {
-		return "kind " + printable(*r.Kind) + " of " + describeTarget(r.Queue, r.Key)
+// describeSelection names a queue, and the tenant and kind unless they are nil.
+func describeSelection(queue string, key, kind *string) string {
+	if kind != nil {
+		return "kind " + printable(*kind) + " of " + describeTarget(queue, key)
 	}
-	return describeTarget(r.Queue, r.Key)
+	return describeTarget(queue, key)
 }
 
 func purgeQuestion(r client.PurgeRequest, waiting int64) string {
@@ -113,7 +113,7 @@ func purgeQuestion(r client.PurgeRequest, waiting int64) string {
 	if waiting >= 0 {
 		what = "the " + countOf(int(waiting), "waiting job")
 	}
-	return fmt.Sprintf("Remove %s of %s permanently?", what, describePurge(r))
+	return fmt.Sprintf("Remove %s of %s permanently?", what, describeSelection(r.Queue, r.Key, r.Kind))
 }
 
 // confirm prints question to out, and reads a line from in. It returns true only if the answer is "y" or "yes", in any
