@@ -105,6 +105,9 @@ func (d *decoder) resolveSecret(at, text string) Secret {
 	}
 	text = strings.TrimSpace(text)
 	d.check(text == "", at, "the secret is empty, or its variable is not set: create a secret with openssl rand -hex 32")
+	if d.isValid(at) && referenceForm.MatchString(text) && !unexpandedVariable.MatchString(strings.TrimSpace(d.nodes[at].Value)) {
+		d.warn(true, at, "the value looks like a reference, but that text itself is the secret: put the secret into a variable, and write env:NAME in lower case")
+	}
 	d.warn(d.isValid(at) && len(text) < minSecretLength, at, "the secret is short enough to guess: use at least %d characters", minSecretLength)
 	return Secret(text)
 }

@@ -69,6 +69,43 @@ func TestDashboardMistakes(t *testing.T) {
 	}
 }
 
+func TestASecretThatLooksLikeAReferenceGetsOneWarning(t *testing.T) {
+	const padding = "hunter2_hunter2"
+	for pattern, isReference := range map[string]bool{
+		"file:/run/secrets/%s": true, "file:///run/%s": true, "ENV:%s": true, "Env: %s": true, " env:%s": true, "env=%s": true, "env.%s": true,
+		"op://vault/%s": true, "arn:aws:secretsmanager:%s": true, "ref+vault://%s": true, `C:\%s`: true, "@/run/%s": true, "secrets/%s": true,
+		"{{ .Values.%s }}": true, "<%%= ENV[%s] %%>": true, "$(cat /run/%s)": true, "`cat %s`": true, "<%s>": true, "{env.%s}": true, "#{%s}": true,
+		"ENV[%s]": true, "process.env.%s": true, "os.environ[%s]": true, "$env:%s": true, "%%env(%s)%%": true, "DASHBOARD_PROXY_SECRET%.0s": true,
+		"%s": false, "Zm9v/YmFy+%s=": false, "k/9Qx%s": false, "9F86D081884C7D659A2F%.0s": false, "x7$!(%s:": false,
+	} {
+		secret := fmt.Sprintf(pattern, padding)
+		// A tool that should have resolved a reference can also leave it in the variable.
+		for _, written := range []string{"'" + secret + "'", "env:KEY", "'${KEY}'"} {
+			file := dashboardFile + "{user_header: X-User, proxy_secret: " + written + "}"
+			c, warnings, err := Parse("f.yaml", []byte(file), func(name string) (string, bool) { return secret, name == "KEY" })
+			if err != nil || string(c.Dashboard.ProxySecret) != strings.TrimSpace(secret) {
+				t.Errorf("%s as %s: the secret has changed, or %v", secret, written, err)
+			}
+			if said := fmt.Sprint(warnings); len(warnings) > 1 || strings.Contains(said, "like a reference") != isReference || strings.Contains(said, padding) {
+				t.Errorf("%s as %s: %s", secret, written, said)
+			}
+		}
+	}
+}
+
+func TestAReferenceInANATSCredentialGetsAWarning(t *testing.T) {
+	for setting, warns := range map[string]bool{
+		"token_file: ENV:hunter2": true, "creds: 'file:/run/hunter2'": true, "user: env:NAME, password_file: p": true,
+		"token_file: env:hunter2": false, "token_file: secrets/hunter2": false,
+	} {
+		file := "nats: {url: nats://n, " + setting + "}\nqueues: [{name: a}]"
+		_, warnings, err := Parse("f.yaml", []byte(file), func(string) (string, bool) { return "", false })
+		if said := fmt.Sprint(warnings); err != nil || strings.Contains(said, "like a reference") != warns || strings.Contains(said, "hunter2") {
+			t.Errorf("%s: %s, %v", setting, said, err)
+		}
+	}
+}
+
 func TestDevIgnoresTheDashboardProxy(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "f.yaml")
 	if err := os.WriteFile(file, []byte(dashboardFile+"{url: 'https://b/', user_header: A, proxy_secret: 'env:MISSING'}"), 0o600); err != nil {

@@ -31,6 +31,29 @@ func (f field) mayHoldSecret(v value) bool {
 	return f.isSecret() || isSection && (v.expanded || strings.Contains(v.Value, "@") && !strings.Contains(v.Value, "://"))
 }
 
+// referenceForm matches the ways in which other tools refer to a secret. No hex or Base64 text with mixed case matches.
+var referenceForm = regexp.MustCompile(strings.Join([]string{
+	`^\$?[A-Za-z][A-Za-z+-]*:`,                      // file:/run/secrets/a, ENV:A, op://vault/a, C:\a
+	`^(?i:env|os\.(get)?env|process\.env)\w*[.\[(]`, // ENV["A"], process.env.A
+	`^(?i:env|file)=.`,
+	"^([{<`]|[$#][{(]|%.*%$|@[./~])",      // templates, placeholders, commands, and curl's @FILE
+	`^[a-z][a-z0-9_.-]*(/[a-z0-9_.-]+)+$`, // a relative path
+	`^[A-Z][A-Z0-9]*(_[A-Z0-9]+)+$`,       // the bare name of a variable
+}, "|"))
+
+// foreignPrefix matches a reference in a setting that takes a path or a name.
+var foreignPrefix = regexp.MustCompile(`^(?i:env|file):`)
+
+// warnOfReference warns if a credential's path, or a user's name, begins like a reference that the agent does not follow.
+func (d *decoder) warnOfReference(text, at string, f field) {
+	const problem = "the value looks like a reference, but is taken literally: "
+	if f.hasKind("user") {
+		d.warn(foreignPrefix.MatchString(text), at, problem+"write ${NAME} for a variable")
+	} else if f.isSecret() {
+		d.warn(foreignPrefix.MatchString(text) && !strings.HasPrefix(text, "env:"), at, problem+"write only the path, or env:NAME in lower case")
+	}
+}
+
 // wholeVariable matches a value that consists of one variable.
 var wholeVariable = regexp.MustCompile(`^\$\{(\w+)(?::[-?][^}]*)?\}$`)
 

@@ -55,6 +55,7 @@ func (d *decoder) warnOfSpelling(written, text, at string, f field) {
 	case f.hasKind("path", "folder", "socket", "user", "tenant", "template", "stream", "header", "field", "address"):
 		warning := textWarning(written, text, f.isSecret())
 		d.warn(warning != "", at, "%s", warning)
+		d.warnOfReference(text, at, f)
 	case f.hasKind("config.Rate", "config.CostRate"):
 		if r, err := parse.Rate(text); err == nil && r.Converted {
 			d.warn(true, at, "the value is read as %s, because a rate must be per second, minute, hour or day", CostRate{r.Count, r.Per})
