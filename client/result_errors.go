@@ -9,14 +9,20 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/internal/horizon"
 )
 
 // Reject returns a handler error that sends the job to the dead letters at once, with err as the reason. Use it when a
 // retry cannot succeed. The returned error may be wrapped, and err may be nil.
 func Reject(err error) error { return &resultError{err: err, result: api.Reject} }
 
+// rejectInvalid is like Reject, for a value that does not fit its type. A newer worker may be able to read it.
+func rejectInvalid(err error) error {
+	return &resultError{err: err, result: api.Reject, cause: api.CauseInvalidPayload}
+}
+
 // RetryAfter returns a handler error that retries the job after d instead of after the queue's backoff. d is clamped to
-// the range from 0 to one year. The returned error may be wrapped, and err may be nil.
+// the range from 0 to ten years. The returned error may be wrapped, and err may be nil.
 //
 // The failure counts towards max_attempts, after which the job becomes a dead letter. To wait for a rate limit, use
 // Snooze.
@@ -43,12 +49,9 @@ func SnoozeQueue(d time.Duration, err error) error {
 	return &resultError{err: err, result: api.Snooze, delay: boundedDelay(d), scope: api.ScopeQueue}
 }
 
-// maxDelay is the longest delay that the agent accepts.
-const maxDelay = 365 * 24 * time.Hour
-
 // boundedDelay clamps d to the range that the agent accepts, and formats it for a settlement.
 func boundedDelay(d time.Duration) string {
-	return min(max(d, 0), maxDelay).String()
+	return min(max(d, 0), horizon.Max).String()
 }
 
 // resultError is the error type of Reject, RetryAfter and the Snooze functions. It tells the worker how to settle the

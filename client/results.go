@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/internal/horizon"
 )
 
 // These constants limit the results in one request. They keep it below the agent's limit of 4 MiB, even if every byte
@@ -169,9 +170,13 @@ func (w *worker) resend(jobs []*job, err error) bool {
 
 // downgraded returns the job's result without the features that an older agent may not support. It drops the cost and
 // output, and turns a snooze into a nack. A pause first becomes only a plain snooze, and a queue-wide snooze a tenant-wide
-// one, which still use no attempt.
+// one, which still use no attempt. Before all that, a delay is cut to a year.
 func (j *job) downgraded() api.Settlement {
 	s := j.result
+	if delay, _ := time.ParseDuration(s.Delay); delay > horizon.OlderMax { // a job that sleeps or waits then pauses again for the rest
+		s.Delay = horizon.OlderMax.String()
+		return s
+	}
 	if s.Pause != "" {
 		s.Pause, s.NoWork, s.Progress = "", false, ""
 		if j.paused && s.Cost == nil { // such an agent charges every run, so only the last one should pay
@@ -199,6 +204,6 @@ func isRefusal(err error) bool {
 func (w *worker) warnOfRefusal(err error) {
 	if !w.warnedOfRefusal {
 		w.warnedOfRefusal = true
-		w.log.Warn("client: the agent refused a settlement and may need an upgrade; resending without cost, output and progress. A pause becomes a plain snooze. Any other snooze gets a narrower scope or becomes a retry", "error", err)
+		w.log.Warn("client: the agent refused a settlement and may need an upgrade; resending without cost, output and progress. A delay is cut to a year. A pause becomes a plain snooze. Any other snooze gets a narrower scope or becomes a retry", "error", err)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/internal/horizon"
 )
 
 // The client cannot see what a goroutine does between its steps. It assumes that no branch of the handler can go on once
@@ -24,11 +25,11 @@ func (r *stepRun) sleep(ctx context.Context, name string, wakeAt time.Time) erro
 	defer r.end()
 	stored, err := r.valueOf(name, nil, func() (any, error) {
 		switch left := time.Until(wakeAt); {
-		case left > maxDelay:
+		case left > horizon.Max:
 			r.mu.Lock()
 			defer r.mu.Unlock()
 			delete(r.names, stepName{name: name}) // the handler may deal with the error and try again
-			return nil, fmt.Errorf("client: step %q cannot sleep until %s: the limit is 365 days", name, wakeAt.Format(time.RFC3339))
+			return nil, fmt.Errorf("client: step %q cannot sleep until %s: the limit is %s", name, wakeAt.Format(time.RFC3339), horizon.Text)
 		case left < 0:
 			return time.Now().UTC(), nil
 		}

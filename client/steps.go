@@ -97,7 +97,7 @@ func checkStepCost(name string, cost int64) error {
 	return nil
 }
 
-// Sleep pauses the job for d, which is at most a year. It stores the waking time as the step name, and returns
+// Sleep pauses the job for d, which is at most ten years. It stores the waking time as the step name, and returns
 // [ErrPaused]. The job holds no slot while it sleeps. When the handler runs again after that time, Sleep returns nil.
 // A stored sleep ignores d, and a negative d means no wait. The rules of [Step] apply.
 //

@@ -375,8 +375,8 @@ func TestStepsOutsideWork(t *testing.T) {
 	if got != "1970-01-01T00:00:00Z" || err != nil || client.ShouldGiveWay(ctx, m) {
 		t.Errorf("got %#v, %v", got, err)
 	}
-	if err := client.Sleep(ctx, m, "nap", 366*24*time.Hour); err == nil {
-		t.Error("a sleep of more than a year was accepted")
+	if err := client.Sleep(ctx, m, "nap", 3655*24*time.Hour); err == nil {
+		t.Error("a sleep of more than ten years was accepted")
 	}
 	if err := client.Sleep(ctx, m, "nap", time.Hour); err != nil {
 		t.Error(err)

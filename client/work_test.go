@@ -81,7 +81,7 @@ func TestWhatAHandlerReturnsIsWhatBecomesOfItsMessage(t *testing.T) {
 		"bare reject":    {func() error { return client.Reject(nil) }, api.Settlement{Result: api.Reject, Reason: "rejected"}},
 		"retry after":    {func() error { return client.RetryAfter(time.Minute, fault) }, api.Settlement{Result: api.Nack, Reason: "no such order", Delay: "1m0s"}},
 		"retry at once":  {func() error { return client.RetryAfter(-time.Second, nil) }, api.Settlement{Result: api.Nack, Reason: "to be tried again after 0s", Delay: "0s"}},
-		"retry never":    {func() error { return client.RetryAfter(1<<62, fault) }, api.Settlement{Result: api.Nack, Reason: "no such order", Delay: "8760h0m0s"}},
+		"retry never":    {func() error { return client.RetryAfter(1<<62, fault) }, api.Settlement{Result: api.Nack, Reason: "no such order", Delay: "87696h0m0s"}},
 		"long reason":    {func() error { return errors.New(strings.Repeat("é", 9999)) }, api.Settlement{Result: api.Nack, Reason: strings.Repeat("é", 2048)}},
 		"panic":          {func() error { panic("oops") }, api.Settlement{Result: api.Nack, Reason: "panic: oops"}},
 		"exit":           {func() error { runtime.Goexit(); return nil }, api.Settlement{Result: api.Nack, Reason: "the handler ended its goroutine"}},

@@ -358,7 +358,7 @@ paths:
       x-fairlead-sockets: [app]
       summary: "Begin or repeat the job's wait for a signal. The call does not block"
       parameters:
-        - {name: timeout, in: query, required: true, description: "up to 365d; only that of the first call counts", schema: {$ref: "#/components/schemas/Duration"}}
+        - {name: timeout, in: query, required: true, description: "up to 3654d; only that of the first call counts", schema: {$ref: "#/components/schemas/Duration"}}
       responses:
         "200": {description: "the outcome, or until when to pause", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/SignalWait"}}}}
         "400": {$ref: "#/components/responses/BadRequest"}
@@ -1216,9 +1216,9 @@ components:
     Dedup: {name: Fairlead-Dedup, in: header, schema: {$ref: "#/components/schemas/Dedup"}}
     Kind: {name: Fairlead-Kind, in: header, schema: {$ref: "#/components/schemas/Kind"}}
     Replace: {name: Fairlead-Replace, in: header, description: "with an id: take the place of the message of that id and key that waits, instead of being dropped. true, or a duration after which the first one is delivered at the latest", schema: {type: string}}
-    Delay: {name: Fairlead-Delay, in: header, description: "deliver not before this long from now, up to 8760h", schema: {$ref: "#/components/schemas/Duration"}}
-    At: {name: Fairlead-At, in: header, description: "deliver not before this time, within a year; not with Fairlead-Delay", schema: {type: string, format: date-time}}
-    TTL: {name: Fairlead-TTL, in: header, description: "after this long from now the job no longer starts, not even for a retry; above 0s, up to 87600h. Default: the queue's ttl", schema: {$ref: "#/components/schemas/Duration"}}
+    Delay: {name: Fairlead-Delay, in: header, description: "deliver not before this long from now, up to 3654d", schema: {$ref: "#/components/schemas/Duration"}}
+    At: {name: Fairlead-At, in: header, description: "deliver not before this time, within ten years; not with Fairlead-Delay", schema: {type: string, format: date-time}}
+    TTL: {name: Fairlead-TTL, in: header, description: "after this long from now the job no longer starts, not even for a retry; above 0s, up to 3654d. Default: the queue's ttl", schema: {$ref: "#/components/schemas/Duration"}}
     Cost: {name: Fairlead-Cost, in: header, description: "what the job will use, such as tokens", schema: {type: integer, format: int64, minimum: 0, maximum: 1000000000, default: 1}}
     Timeout: {name: Fairlead-Timeout, in: header, description: "time limit of one attempt, above 0s, up to 8760h. Default: the queue's timeout", schema: {$ref: "#/components/schemas/Duration"}}
     Compress: {name: Fairlead-Compress, in: header, description: store this one compressed, schema: {enum: [gzip]}}
@@ -1231,12 +1231,12 @@ components:
     Session: {name: session, in: query, description: "the session that holds what is pulled, or connection: this connection is the session", schema: {type: string}}
     Slots: {name: Fairlead-Slots, in: header, description: "with a session: how many jobs it can run at once. A capsule without a written concurrency allows the sum over its live sessions", schema: {type: integer, format: int64, minimum: 1, maximum: 100000}}
     Accept: {name: Accept, in: header, description: "application/vnd.fairlead.frames asks for frames", schema: {type: string}}
-    SnoozeDelay: {name: delay, in: query, required: true, description: at most 8760h, schema: {$ref: "#/components/schemas/Duration"}}
+    SnoozeDelay: {name: delay, in: query, required: true, description: at most 3654d, schema: {$ref: "#/components/schemas/Duration"}}
     Scope: {name: scope, in: query, description: "key holds back all jobs of the tenant, queue those of all tenants", schema: {enum: [job, key, queue], default: job}}
     UsedCost: {name: cost, in: query, description: what the attempt really used, schema: {type: integer, format: int64, minimum: 0, maximum: 1000000000}}
     Output: {name: output, in: query, description: "JSON text, kept if the queue has a history", schema: {type: string}}
     Progress: {name: progress, in: query, description: JSON text, schema: {type: string, maxLength: 1024}}
-    NackDelay: {name: delay, in: query, description: "at most 8760h; 0s is at once. Default: the queue's backoff", schema: {$ref: "#/components/schemas/Duration"}}
+    NackDelay: {name: delay, in: query, description: "at most 3654d; 0s is at once. Default: the queue's backoff", schema: {$ref: "#/components/schemas/Duration"}}
     Reason: {name: reason, in: query, description: kept with a dead letter; cut at 4 KiB, schema: {type: string}}
     Keys: {name: keys, in: query, description: "how many tenants to show, the largest first", schema: {type: integer, format: int64, minimum: 0, maximum: 10000, default: 100}}
     PeekMax: {name: max, in: query, schema: {type: integer, format: int64, minimum: 1, maximum: 1000, default: 10}}

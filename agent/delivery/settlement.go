@@ -11,6 +11,7 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/agent/queue"
+	"github.com/fairlead/fairlead/internal/horizon"
 	"github.com/fairlead/fairlead/internal/parse"
 )
 
@@ -18,7 +19,8 @@ import (
 const (
 	MinLease = 10 * time.Millisecond
 	MaxLease = 24 * time.Hour
-	MaxDelay = 365 * 24 * time.Hour
+	// Deprecated: MaxDelay is the limit of agents up to 0.8.0. A delay can now be up to ten years.
+	MaxDelay = horizon.OlderMax
 	// MaxReason is how many bytes of a settlement's reason are kept. A longer reason is truncated at a character
 	// boundary.
 	MaxReason = 4096
@@ -87,8 +89,8 @@ func parseSettlement(a *api.Settlement) (Settlement, error) {
 			return s, fmt.Errorf("the delay field is allowed only if the result is \"nack\" or \"snooze\", but the result is %q: remove the field", a.Result)
 		}
 		d, err := parse.Duration(a.Delay)
-		if err != nil || d < 0 || d > MaxDelay {
-			return s, fmt.Errorf("the delay %.32q is not valid%s: use a duration such as 5s, between 0s and %v", a.Delay, parse.Detail(err), MaxDelay)
+		if err != nil || d < 0 || d > horizon.Max {
+			return s, fmt.Errorf("the delay %.32q is not valid%s: use a duration such as 5s, between 0s and %s", a.Delay, parse.Detail(err), horizon.Text)
 		}
 		s.delay = d
 	}

@@ -26,7 +26,7 @@ func TestRead(t *testing.T) {
 		{api.Settlement{Token: "t", Result: "ACK"}, "is not valid: use ack, nack, reject, snooze or extend"},
 		{api.Settlement{Token: "t", Result: "nack", Delay: "5"}, "such as 5s"},
 		{api.Settlement{Token: "t", Result: "nack", Delay: "-1s"}, "between 0s"},
-		{api.Settlement{Token: "t", Result: "nack", Delay: "9000h"}, "and 8760h"},
+		{api.Settlement{Token: "t", Result: "nack", Delay: "87697h"}, "and ten years"},
 		{api.Settlement{Token: "t", Result: "ack", Delay: "5s"}, `the delay field is allowed only if the result is "nack"`},
 		{api.Settlement{Token: "t", Result: "nack", Lease: "5s"}, `the lease field is allowed only if the result is "extend"`},
 		{api.Settlement{Token: "t", Result: "extend", Lease: "1ms"}, "between 10ms"},

@@ -18,17 +18,16 @@ import (
 	"github.com/fairlead/fairlead/agent/broker/names"
 	"github.com/fairlead/fairlead/agent/jsonfield"
 	"github.com/fairlead/fairlead/config"
+	"github.com/fairlead/fairlead/internal/horizon"
 	"github.com/fairlead/fairlead/internal/parse"
 )
 
 // Limits on the fields of a published job.
 const (
-	maxID          = 256              // bytes
-	maxValue       = 1 << 10          // bytes of a content type, traceparent or tracestate
-	maxHeaders     = 64               // application headers
-	maxHeaderBytes = 8 << 10          // names and values of all application headers together
-	maxDelay       = 8760 * time.Hour // a year
-	maxTTL         = 10 * maxDelay
+	maxID          = 256     // bytes
+	maxValue       = 1 << 10 // bytes of a content type, traceparent or tracestate
+	maxHeaders     = 64      // application headers
+	maxHeaderBytes = 8 << 10 // names and values of all application headers together
 )
 
 // draft is a job that is being parsed from a publish request, either from HTTP headers or from a line of a batch.
@@ -175,19 +174,19 @@ func (d *draft) finalize(now time.Time) error {
 	case d.delay != "" && d.at != "":
 		return badRequest("the job has both a delay and a start time: give only one of them")
 	case d.delay != "":
-		if wait, err = parse.Duration(d.delay); err != nil || wait < 0 || wait > maxDelay {
-			return badRequest("the delay %.32q is not valid%s: use a duration with a unit, such as 30s. The delay must be between 0s and 8760h (a year)", d.delay, parse.Detail(err))
+		if wait, err = parse.Duration(d.delay); err != nil || wait < 0 || wait > horizon.Max {
+			return badRequest("the delay %.32q is not valid%s: use a duration with a unit, such as 30s. The delay must be between 0s and %s", d.delay, parse.Detail(err), horizon.Text)
 		}
 		d.At = now.Add(wait)
 	case d.at != "":
-		if d.At, err = parse.Time(d.at); err != nil || d.At.After(now.Add(maxDelay)) {
-			return badRequest("the time %.64q is not valid%s: use the RFC 3339 format, such as 2026-11-29T12:00:00Z. The time must be at most one year from now", d.at, parse.Detail(err))
+		if d.At, err = parse.Time(d.at); err != nil || d.At.After(now.Add(horizon.Max)) {
+			return badRequest("the time %.64q is not valid%s: use the RFC 3339 format, such as 2026-11-29T12:00:00Z. The time must be at most %s from now", d.at, parse.Detail(err), horizon.Text)
 		}
 		wait = d.At.Sub(now)
 	}
 	if d.ttl != "" {
-		if d.TTL, err = parse.Duration(d.ttl); err != nil || d.TTL <= 0 || d.TTL > maxTTL {
-			return badRequest("the TTL %.32q is not valid%s: use a duration with a unit, such as 30s. The TTL must be above 0s and at most 87600h (ten years)", d.ttl, parse.Detail(err))
+		if d.TTL, err = parse.Duration(d.ttl); err != nil || d.TTL <= 0 || d.TTL > horizon.Max {
+			return badRequest("the TTL %.32q is not valid%s: use a duration with a unit, such as 30s. The TTL must be above 0s and at most %s", d.ttl, parse.Detail(err), horizon.Text)
 		}
 	}
 	if d.Replace && d.ID == "" {

@@ -8,8 +8,8 @@ import (
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/broker"
-	"github.com/fairlead/fairlead/agent/delivery"
 	"github.com/fairlead/fairlead/config"
+	"github.com/fairlead/fairlead/internal/horizon"
 	"github.com/fairlead/fairlead/internal/parse"
 )
 
@@ -72,7 +72,7 @@ func (x *exchange) handleChargeStep(m *broker.Message) (any, error) {
 
 // handleWaitForSignal begins or repeats a running job's wait for a signal. It does not block.
 func (x *exchange) handleWaitForSignal(m *broker.Message) (any, error) {
-	timeout := x.query.duration("timeout", 0, delivery.MaxDelay, 0)
+	timeout := x.query.duration("timeout", 0, horizon.Max, 0)
 	if err := cmp.Or(x.requireParameter("timeout", "3d"), checkStepName("signal", x.names[1]), x.checkSteps(m)); err != nil {
 		return nil, err
 	}

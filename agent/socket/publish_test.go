@@ -109,7 +109,7 @@ func TestPublishRefusals(t *testing.T) {
 		{api.HeaderReplace, "5", 400, api.CodeBadRequest},
 		{"Fairlead-Delay", "5", 400, api.CodeBadRequest},
 		{"Fairlead-Delay", "-5s", 400, api.CodeBadRequest},
-		{"Fairlead-Delay", "8760h1s", 400, api.CodeBadRequest},
+		{"Fairlead-Delay", "87696h1s", 400, api.CodeBadRequest},
 		{"Fairlead-Delay", "1y", 400, api.CodeBadRequest},
 		{"Fairlead-At", "tomorrow", 400, api.CodeBadRequest},
 		{"Fairlead-At", "2926-11-29T12:00:00Z", 400, api.CodeBadRequest},
@@ -117,7 +117,7 @@ func TestPublishRefusals(t *testing.T) {
 		{"Fairlead-Ttl", "x", 400, api.CodeBadRequest},
 		{"Fairlead-Ttl", "0s", 400, api.CodeBadRequest},
 		{"Fairlead-Ttl", "-1s", 400, api.CodeBadRequest},
-		{"Fairlead-Ttl", "87601h", 400, api.CodeBadRequest},
+		{"Fairlead-Ttl", "87697h", 400, api.CodeBadRequest},
 		{"Fairlead-Compress", "zstd", 400, api.CodeBadRequest},
 		{"Fairlead-Compress", "zip", 400, api.CodeBadRequest},
 	} {

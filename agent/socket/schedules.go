@@ -33,6 +33,7 @@ type Schedules interface {
 
 const (
 	minInterval = time.Second
+	maxInterval = 8760 * time.Hour
 	maxCron     = 256 // bytes
 )
 
@@ -196,7 +197,7 @@ func (t timing) times(ref timetable.Ref) (none timetable.Times, err error) {
 		return none, badRequest("%s applies only to %s, not to an interval: remove the time zone", api.HeaderTimezone, api.HeaderCron)
 	}
 	every, err := parse.Duration(t.every)
-	if err != nil || every < minInterval || every > maxDelay {
+	if err != nil || every < minInterval || every > maxInterval {
 		return none, badRequest("the interval %.32q is not valid%s: use a duration with a unit, such as 10m. The interval must be between 1s and 8760h (a year)", t.every, parse.Detail(err))
 	}
 	return timetable.Spread(every, ref), nil

@@ -24,7 +24,8 @@ func TestTiming(t *testing.T) {
 		{draft{}, 0, 0, 0, ""},
 		{draft{delay: "3s"}, 0, 3 * time.Second, 0, ""},
 		{draft{delay: "0s"}, 0, 0, 0, ""},
-		{draft{delay: "8760h"}, 0, 8760 * time.Hour, 0, ""},
+		{draft{delay: "3654d"}, 0, 87696 * time.Hour, 0, ""},
+		{draft{at: "2036-11-29T12:00:00Z", ttl: "3654d"}, 0, 3653*24*time.Hour - 500, 87696 * time.Hour, ""},
 		{draft{at: "2026-11-29T12:00:01.25+01:00"}, 0, -time.Hour + 1250*time.Millisecond - 500, 0, ""}, // has passed
 		{draft{at: "2026-11-29T12:00:01.25Z"}, 0, 1250*time.Millisecond - 500, 0, ""},
 		{draft{at: "1970-01-01T00:00:00Z"}, time.Hour, now.Sub(time.Unix(0, 0)) * -1, 0, ""},
@@ -34,9 +35,9 @@ func TestTiming(t *testing.T) {
 
 		{draft{delay: "3"}, 0, 0, 0, "unit"},
 		{draft{delay: "-1ns"}, 0, 0, 0, "between 0s"},
-		{draft{delay: "8760h0m1s"}, 0, 0, 0, "a year"},
+		{draft{delay: "3654d1s"}, 0, 0, 0, "ten years"},
 		{draft{at: "noon"}, 0, 0, 0, "RFC 3339"},
-		{draft{at: "2027-11-29T12:00:01Z"}, 0, 0, 0, "at most one year from now"},
+		{draft{at: "2036-11-30T12:00:01Z"}, 0, 0, 0, "at most ten years"},
 		{draft{at: "2026-11-29T12:00:01Z", delay: "1s"}, 0, 0, 0, "one of them"},
 		{draft{ttl: "0s"}, 0, 0, 0, "above 0s"},
 		{draft{ttl: "1y"}, 0, 0, 0, "unit"},

@@ -15,13 +15,11 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/internal/horizon"
 	"github.com/fairlead/fairlead/internal/parse"
 )
 
-const (
-	timedOut = "null" // the outcome of a wait that no signal has ended
-	maxWait  = 365 * 24 * time.Hour
-)
+const timedOut = "null" // the outcome of a wait that no signal has ended
 
 var errNullSignal = errors.New("a signal cannot be null, because that stands for a timeout: send another value")
 
@@ -124,8 +122,8 @@ func (q *queue) recipientLocked(to url.Values) (*Message, *api.Error) {
 func (a *Agent) waitForSignal(_ http.ResponseWriter, r *http.Request, names []string) (any, *api.Error) {
 	name, text := names[1], r.URL.Query().Get("timeout")
 	timeout, err := parse.Duration(text)
-	if err != nil || timeout < 0 || timeout > maxWait {
-		return nil, badRequest(fmt.Errorf("the timeout %q is not valid: use a duration of up to 365 days", text))
+	if err != nil || timeout < 0 || timeout > horizon.Max {
+		return nil, badRequest(fmt.Errorf("the timeout %q is not valid: use a duration of up to %s", text, horizon.Text))
 	}
 	var answer api.SignalWait
 	return &answer, a.updateRunning(names[0], func(m *Message) *api.Error {

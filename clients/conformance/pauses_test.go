@@ -12,7 +12,8 @@ import (
 
 const (
 	dayLongSleep = `{"name":"day","sleep_ms":86400000}`
-	twoYearsMS   = "63072000000"
+	tenYearsMS   = "315619200000" // with three leap days
+	tooLongMS    = "315792000000" // two days more
 )
 
 func TestPauses(t *testing.T) {
@@ -20,6 +21,7 @@ func TestPauses(t *testing.T) {
 	t.Parallel()
 	runCases(t, []testCase{
 		{name: "pauses: waking times", queue: withSteps + oneAttempt, run: wakingTimes},
+		{name: "pauses: ten years", queue: withSteps + twoAttempts, run: tenYears},
 		{name: "pauses: invalid sleeps", queue: withSteps + oneAttempt, run: invalidSleeps},
 		{name: "pauses: a sleep beside other branches", queue: withSteps + oneAttempt, run: sleepBesideBranches},
 		{name: "pauses: a race against a sleep", queue: withSteps + oneAttempt, run: raceAgainstSleep},
@@ -54,6 +56,51 @@ func TestAnAgentWithoutPausesGetsPlainSnoozes(t *testing.T) {
 	}}}, released(t, "85292a10"))
 }
 
+func TestAnOlderAgentGetsDelaysOfAYear(t *testing.T) {
+	longtest.Only(t)
+	t.Parallel()
+	runCases(t, []testCase{{name: "ten years: an older agent", queue: withSteps + twoAttempts, run: func(s *scene) {
+		s.worker(3)
+		s.expectLongDelays(365)
+	}}}, released(t, "9e4a1be9"))
+}
+
+func tenYears(s *scene) {
+	s.worker(4)
+	s.expectLongDelays(3653)
+	wait := s.putSteps(client.Message{}, `{"name":"ok","timeout_ms":`+tenYearsMS+`}`)
+	if job := s.paused(wait, api.PauseSignal); daysUntil(job.PausedUntil) != 3653 {
+		s.Errorf("want a wait of ten years: %+v", job)
+	}
+	if answers := s.send(payload{Data: []byte(quick), DelayMS: 3653 * 86_400_000}); len(answers) != 1 || answers[0].Error != "" {
+		s.Errorf("want a job that is delayed by ten years: %+v", answers)
+	}
+}
+
+func daysUntil(at time.Time) int { return int(time.Until(at).Round(24*time.Hour).Hours() / 24) }
+
+// expectLongDelays has three jobs sleep, snooze and retry for ten years, and expects them to be put off by the given days.
+func (s *scene) expectLongDelays(days int) {
+	s.Helper()
+	for _, c := range []struct {
+		data    string
+		snoozes int
+		paused  api.PauseReason
+	}{
+		{`{"steps":[{"name":"nap","sleep_ms":` + tenYearsMS + `}]}`, 1, api.PauseSleep},
+		{`{"fail":"snooze","after_ms":` + tenYearsMS + `}`, 1, ""},
+		{`{"fail":"later","after_ms":` + tenYearsMS + `}`, 0, ""},
+	} {
+		published, err := s.app.Publish(s.Context(), s.queue, client.Message{Data: []byte(c.data), Key: fmt.Sprint(c.snoozes, c.paused)})
+		if err != nil {
+			s.Fatal(err)
+		}
+		if job := s.asleep(published.Seq); daysUntil(job.NextAt) != days || job.Snoozes != c.snoozes || job.Paused != c.paused {
+			s.Errorf("%s: want the job put off by %d days: %+v", c.data, days, job)
+		}
+	}
+}
+
 // jobWhen returns a job once it has ended or meets the condition.
 func (s *scene) jobWhen(seq uint64, what string, condition func(*api.Job) bool) (job *api.Job) {
 	s.Helper()
@@ -83,8 +130,8 @@ func wakingTimes(s *scene) {
 	s.worker(4)
 	var done []uint64
 	for _, entry := range []string{
-		`{"name":"due","sleep_ms":500,"then_ms":-5}`, `{"name":"due","sleep_ms":500,"then_ms":` + twoYearsMS + `}`,
-		`{"name":"due","sleep_ms":-` + twoYearsMS + `}`, until(time.Now().AddDate(-2, 0, 0)),
+		`{"name":"due","sleep_ms":500,"then_ms":-5}`, `{"name":"due","sleep_ms":500,"then_ms":` + tooLongMS + `}`,
+		`{"name":"due","sleep_ms":-` + tooLongMS + `}`, until(time.Now().AddDate(-2, 0, 0)),
 	} {
 		done = append(done, s.putSteps(client.Message{}, entry))
 	}
@@ -100,7 +147,7 @@ func wakingTimes(s *scene) {
 // An invalid sleep fails the attempt, unless the handler catches the error. It stores nothing, and its name stays free.
 func invalidSleeps(s *scene) {
 	s.worker(1)
-	for _, entry := range []string{`{"name":"due","sleep_ms":` + twoYearsMS + `}`, until(time.Now().AddDate(2, 0, 0))} {
+	for _, entry := range []string{`{"name":"due","sleep_ms":` + tooLongMS + `}`, until(time.Now().AddDate(11, 0, 0))} {
 		s.expectDeath(s.putSteps(client.Message{}, entry), false, "due")
 		s.expectOutput(s.putSteps(client.Message{}, `{"swallow":true,`+entry[1:], `{"name":"due","value":1}`), `[null,1]`)
 	}

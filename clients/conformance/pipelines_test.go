@@ -62,7 +62,7 @@ func signalOutcomes(s *scene) {
 	s.expectOutput(seq, `[null,1,false,{"n":0},2]`)
 
 	s.expectDeath(s.putSteps(acme, `{"name":"twice","timeout_ms":0}`, `{"name":"twice","timeout_ms":0,"swallow":true}`), false, "twice")
-	s.expectDeath(s.putSteps(acme, `{"name":"endless","swallow":true,"timeout_ms":`+twoYearsMS+`}`), false, "endless")
+	s.expectDeath(s.putSteps(acme, `{"name":"endless","swallow":true,"timeout_ms":`+tooLongMS+`}`), false, "endless")
 	w.stop()
 	if runs := slices.DeleteFunc(w.all("start"), func(e event) bool { return e.Seq != seq }); len(runs) != 2 {
 		s.Errorf("the job ran %d times, want once before the signal and once after it", len(runs))

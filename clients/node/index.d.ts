@@ -89,7 +89,7 @@ export interface StepOptions<T> {
 }
 
 export interface WaitForOptions extends SleepOptions {
-  /** At most a year. It counts from the first run that waits. */
+  /** At most ten years. It counts from the first run that waits. */
   timeout: Duration;
 }
 
@@ -111,7 +111,7 @@ export interface StepMessage extends Message {
    */
   waitFor<T = any>(name: string, options: WaitForOptions): Promise<T | null>;
   /**
-   * Stores a waking time as a step, and pauses the job until then, for at most a year. The job holds no slot meanwhile. A stored sleep ignores
+   * Stores a waking time as a step, and pauses the job until then, for at most ten years. The job holds no slot meanwhile. A stored sleep ignores
    * `duration`, and a negative one means no wait. While other branches run steps, the sleep stays pending, and resolves if its time comes.
    */
   sleep(name: string, duration: Duration, options?: SleepOptions): Promise<void>;

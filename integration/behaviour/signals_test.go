@@ -48,7 +48,7 @@ func TestTheAnswersToASignal(t *testing.T) {
 		for _, query := range []string{"", "key=acme", "id=x&seq=5", "seq=0", "id=%20"} {
 			wantPost(a, signals+"b?"+query, "1", http.StatusBadRequest)
 		}
-		for _, query := range []string{"", "timeout=366d", "timeout=3"} {
+		for _, query := range []string{"", "timeout=3655d", "timeout=3"} {
 			wantPost(a, waits+"b/wait?"+query, "", http.StatusBadRequest, "timeout")
 		}
 		wantPost(a, signals+"b?key=acme&id=x", " null", http.StatusBadRequest, "null")

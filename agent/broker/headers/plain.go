@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/internal/horizon"
 	"github.com/fairlead/fairlead/internal/parse"
 )
 
@@ -31,9 +32,6 @@ func ParseLifetime(value string) (time.Duration, error) {
 	}
 	return ttl, err
 }
-
-// maxDelay is the longest delay of a job. The socket has the same limit.
-const maxDelay = 365 * 24 * time.Hour
 
 // IsDelay reports whether a header is Fairlead-Delay or Fairlead-At.
 func IsDelay(name string) bool {
@@ -64,8 +62,8 @@ func ParseDelay(name, value string, stored time.Time) (delay time.Duration, err 
 	if err != nil {
 		return 0, err
 	}
-	if delay < 0 || delay > maxDelay {
-		return 0, errors.New("a delay must be between 0s and a year")
+	if delay < 0 || delay > horizon.Max {
+		return 0, errors.New("a delay must be between 0s and " + horizon.Text)
 	}
 	return delay, nil
 }
@@ -93,6 +91,7 @@ func Unheeded(name, value string) (err error) {
 	is := func(known string) bool { return strings.EqualFold(name, known) }
 	switch {
 	case is(ID), is(Plan), is(sizeHeader), is(Delayed), is(Published), is(StandIn), is(Steps), hasPrefixFold(name, originPrefix), applicationName(name) != "":
+	case is("Fairlead-Dead"): // a source has copied a dead letter
 	case is(Weight):
 		_, err = parse.Weight(value)
 	case is(Expires):

@@ -21,11 +21,11 @@ class Reject extends Error {
   }
 }
 
-const YEAR = 365 * 24 * 3600_000; // the longest delay that the agent takes
+const MAX_DELAY = 3654 * 24 * 3600_000; // the longest delay that the agent takes: ten years, with their leap days
 
 function checked(what, delay) {
   const ms = milliseconds(delay);
-  if (!(Number.isFinite(ms) && ms <= YEAR)) throw new RangeError(`${what} ${delay}: write milliseconds or text such as '30s', at most a year`);
+  if (!(Number.isFinite(ms) && ms <= MAX_DELAY)) throw new RangeError(`${what} ${delay}: write milliseconds or text such as '30s', at most ten years`);
   return Math.max(ms, 0);
 }
 
@@ -55,4 +55,4 @@ class Snooze extends Error {
 const VERDICT = Symbol.for('fairlead.verdict');
 for (const [name, kind] of Object.entries({ Reject, RetryAfter, Snooze })) Object.defineProperty(kind.prototype, VERDICT, { value: name });
 
-module.exports = { FairleadError, Reject, RetryAfter, Snooze, SCOPES, VERDICT, YEAR };
+module.exports = { FairleadError, Reject, RetryAfter, Snooze, SCOPES, VERDICT, MAX_DELAY };

@@ -1,5 +1,6 @@
 'use strict';
 // Lists of settlements, for agents of any version.
+const { milliseconds } = require('./values.js');
 
 /** @typedef {import('./job.js').Job} Job */
 /**
@@ -11,6 +12,7 @@
 // Even if every byte of its reasons is escaped, a list stays below the 4 MiB that the agent takes.
 const MAX_ENTRIES = 512;
 const MAX_TEXT = 512 << 10; // bytes of outputs and reasons; a larger output travels by itself
+const OLDER_MAX_DELAY = 365 * 24 * 3600_000; // the limit of an agent up to 0.8.0
 
 /**
  * Removes as many jobs from a set as fit into a request, and pairs each with its settlement.
@@ -60,13 +62,16 @@ function dropCauses(list, { status }) {
  */
 function reduce(list, { status }) {
   if (status !== 400 && status !== 413) return false;
-  const pauses = list.filter(([, one]) => one.pause); // they are the newest feature, so the other entries may well be fine
-  const suspects = pauses.length > 0 ? pauses
+  /** @type {(one: Settlement) => boolean} */
+  const isTooLong = (one) => milliseconds(one.delay) > OLDER_MAX_DELAY;
+  const newest = list.filter(([, one]) => one.pause || isTooLong(one)); // the other entries may well be fine
+  const suspects = newest.length > 0 ? newest
     : list.filter(([, one]) => one.result === 'snooze' || (one.cost ?? one.output ?? one.output_dropped ?? one.progress) !== undefined);
   for (const [job, settlement] of suspects) {
     const { token, result, delay, reason, scope, pause, cost, ownSnooze } = settlement;
     if (result === 'extend') job.noProgress = true;
     else if (list.length > 1) job.alone = true;
+    else if (isTooLong(settlement)) job.settlement = { ...settlement, delay: `${OLDER_MAX_DELAY}ms` }; // a sleep then pauses again for the rest
     // An agent without pauses charges every run, so only the last run of a job with steps should pay.
     else if (pause) job.settlement = { token, result, delay, reason, scope: 'job', cost: ownSnooze ? cost : cost ?? 0 };
     else if (scope === 'queue') job.settlement = { ...settlement, scope: 'key' }; // which still uses no attempt

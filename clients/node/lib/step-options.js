@@ -2,7 +2,7 @@
 // The options of step and waitFor. Both functions throw if an option is not valid.
 const { builtin } = require('./builtin.js');
 const { inspect } = builtin('node:util');
-const { YEAR } = require('./errors.js');
+const { MAX_DELAY } = require('./errors.js');
 const { refuseOptions, wholeCost } = require('./values.js');
 const { lengthOf } = require('./waking.js');
 
@@ -26,7 +26,7 @@ function declaredCost(name, options) {
  */
 function waitTimeout(name, { timeout, ...others }) {
   const ms = lengthOf(timeout);
-  if (!(ms <= YEAR)) throw new RangeError(`the wait for the signal ${JSON.stringify(name)} has the timeout ${inspect(timeout)}: write { timeout: '3d' }, up to a year`);
+  if (!(ms <= MAX_DELAY)) throw new RangeError(`the wait for the signal ${JSON.stringify(name)} has the timeout ${inspect(timeout)}: write { timeout: '3d' }, up to ten years`);
   delete others.signal;
   refuseOptions('waitFor', others);
   return Math.max(ms, 0);

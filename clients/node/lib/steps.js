@@ -4,7 +4,7 @@ const { builtin } = require('./builtin.js');
 const { AsyncLocalStorage } = builtin('node:async_hooks');
 const { inspect } = builtin('node:util');
 const { clearTimeout, performance, setTimeout, unixNow } = require('./clock.js');
-const { Reject, YEAR } = require('./errors.js');
+const { Reject, MAX_DELAY } = require('./errors.js');
 const { Handled } = require('./handled.js');
 const { encode, readable } = require('./json.js');
 const { Pause, ignoreUnhandledPauses } = require('./pause.js');
@@ -176,9 +176,9 @@ class StepRun {
       const wakeAt = unixTime(await this.#valueOf(name, () => {
         const now = unixNow();
         const wanted = when(now);
-        if (Number.isFinite(wanted) && wanted <= now + YEAR) return { value: new Date(Math.max(wanted, now)).toISOString() };
+        if (Number.isFinite(wanted) && wanted <= now + MAX_DELAY) return { value: new Date(Math.max(wanted, now)).toISOString() };
         this.#names.delete(labelOf('step', name)); // the handler may catch the error and try again
-        throw new RangeError(`step ${JSON.stringify(name)} cannot sleep ${problem}, at most a year from now`);
+        throw new RangeError(`step ${JSON.stringify(name)} cannot sleep ${problem}, at most ten years from now`);
       }));
       if (Number.isNaN(wakeAt)) throw this.#abort(new TypeError(`the stored value of step ${JSON.stringify(name)} is not a waking time: give the sleep another name`));
       if (this.#host && wakeAt > unixNow()) await this.#waitForBranches(call, wakeAt, 'sleep', sleepReason(name), signal);
@@ -386,7 +386,7 @@ class StepRun {
   #signal(pause = this.#pause) {
     ignoreUnhandledPauses();
     const { wakeAt = 0, reason } = pause ?? {};
-    return new Pause(Math.min(Math.max(wakeAt - unixNow(), 0), YEAR), reason);
+    return new Pause(Math.min(Math.max(wakeAt - unixNow(), 0), MAX_DELAY), reason);
   }
 
   /**

@@ -332,7 +332,7 @@ class Worker {
   refused(list, problem) {
     if (dropCauses(list, problem)) return true;
     if (!reduce(list, problem)) return false;
-    this.warn('refused', `${problem.message}. The agent may need an upgrade; resending without cost, output and progress. A pause becomes a plain snooze. Any other snooze gets a narrower scope or becomes a retry`);
+    this.warn('refused', `${problem.message}. The agent may need an upgrade; resending without cost, output and progress. A delay is cut to a year. A pause becomes a plain snooze. Any other snooze gets a narrower scope or becomes a retry`);
     return true;
   }
 

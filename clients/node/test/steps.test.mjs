@@ -204,7 +204,7 @@ test('a typed array is stored as a list of numbers', async () => {
 test('a sleep refuses a bad duration before it stores anything, and the value of another step', async () => {
   await run(async (got) => {
     if (got.attempt === 2) return got.sleep('a', 0).catch(ignore);
-    for (const wrong of ['366d', '30', NaN, undefined]) await assert.rejects(got.sleep('a', wrong), { name: 'RangeError', message: /^step "a" cannot sleep for/ });
+    for (const wrong of ['3655d', '30', NaN, undefined]) await assert.rejects(got.sleep('a', wrong), { name: 'RangeError', message: /^step "a" cannot sleep for/ });
     await assert.rejects(got.sleepUntil('a', '2020-01-02T03:04:05'), /"a" cannot sleep until/);
     return raise(await got.step('a', () => '1'));
   });

@@ -10,7 +10,7 @@ from typing import Any, Literal, Union
 Duration = Union[float, timedelta, str]
 """Seconds, a timedelta, or text such as ``"1h30m"``."""
 
-MAX_DELAY = 365 * 86400  # seconds
+MAX_DELAY = 3654 * 86400  # seconds: the agent's limit of ten years, with their leap days
 
 _UNITS = {
     name: size
@@ -94,7 +94,7 @@ class RetryAfter(_Portable):
         self.delay = time_left(delay)
         super().__init__(reason or f"again after {self.delay:g} s")
         if not 0 <= self.delay <= MAX_DELAY:
-            raise ValueError(f"delay {delay!r}: use 0 seconds to 365 days")
+            raise ValueError(f"delay {delay!r}: use 0 seconds to ten years")
 
 
 SCOPES = ("job", "key", "queue")  # the narrowest first

@@ -130,14 +130,14 @@ class Message:
     def wait_for(self, name: str, timeout: Duration, *, type: Type[T]) -> Optional[T]: ...
 
     def wait_for(self, name: str, timeout: Duration, *, type: Any = None) -> Any:
-        """Return the value of the job's signal of this name, or None once ``timeout``, which is at most a year, has passed without it.
+        """Return the value of the job's signal of this name, or None once ``timeout``, which is at most ten years, has passed without it.
 
         Until then the job pauses as in :meth:`sleep`. The outcome is stored, and an earlier signal counts. ``type`` is as for :meth:`step`.
         """
         return self._own_steps().wait_for(name, timeout, type)
 
     def sleep(self, name: str, duration: Duration) -> None:
-        """Store a waking time, at most a year away, as a step. Until then it raises :class:`Paused`, and the job waits without a slot.
+        """Store a waking time, at most ten years away, as a step. Until then it raises :class:`Paused`, and the job waits without a slot.
 
         A stored sleep ignores ``duration``, and a negative one means no wait. While other threads or tasks run steps, it waits for them first.
         """

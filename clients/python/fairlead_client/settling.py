@@ -7,7 +7,7 @@ import logging
 from typing import Any
 
 from .connection import Connection
-from .errors import FairleadError
+from .errors import FairleadError, seconds, spelled
 
 log = logging.getLogger("fairlead_client")
 
@@ -18,6 +18,7 @@ OWN_SNOOZE = "own_snooze"
 """Marks a pause that the handler has raised as a Snooze. This member is not sent."""
 
 MAX_REQUEST = 2 << 20  # bytes: half of what the agent takes
+OLDER_MAX_DELAY = 365 * 86400  # seconds: the limit of an agent up to 0.8.0
 
 
 class Settler:
@@ -51,7 +52,7 @@ class Settler:
             if not self._warned:
                 self._warned = True
                 log.warning("%s. The agent may need an upgrade; resending without cost, output and progress. "
-                            "A pause becomes a plain snooze. Any other snooze gets a narrower scope or becomes a retry", refused)
+                            "A delay is cut to a year. A pause becomes a plain snooze. Any other snooze gets a narrower scope or becomes a retry", refused)
             return self.ask([_basic(settlements[0])])
 
     def _ask_halves(self, settlements: list[Settlement]) -> list[str]:
@@ -60,6 +61,8 @@ class Settler:
 
 
 def _basic(settlement: Settlement) -> Settlement:
+    if seconds(settlement.get("delay", 0)) > OLDER_MAX_DELAY:  # a job that sleeps or waits then pauses again for the rest
+        return {**settlement, "delay": spelled(OLDER_MAX_DELAY)}
     if "pause" in settlement:  # an agent without pauses charges every run, so only the last run of a job with steps should pay
         plain = {name: value for name, value in settlement.items() if name not in ("pause", "no_work", "progress", OWN_SNOOZE)}
         return plain if OWN_SNOOZE in settlement else {"cost": 0, **plain}

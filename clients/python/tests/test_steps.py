@@ -160,7 +160,7 @@ class TestSteps(Case):
         def handle(message):
             self.assertRaisesRegex(ValueError, "'a' is not valid.*not a duration", message.sleep, "a", "soon")
             self.assertRaisesRegex(ValueError, "'a' is not valid.*not a time", message.sleep_until, "a", "2020-01-02T03:04:05")
-            self.assertRaisesRegex(ValueError, "'a' would last.*365 days", message.sleep, "a", "366d")
+            self.assertRaisesRegex(ValueError, "'a' would last.*ten years", message.sleep, "a", "3655d")
             self.step(message, "a")
 
         self.assertEqual((self.work(handle), self.ran), (["ack"], ["a"]))

@@ -130,12 +130,12 @@ class MoveTest < Minitest::Test
   def test_over_moves_only_the_jobs_that_are_far_ahead
     due = 30.days.from_now
     before_switch(:delayed_job, :fairlead) do
-      [0, 600, nil, 40_000_000].each_with_index { |wait, n| AccountJob.set(wait ? { wait: } : { wait_until: due }).perform_later(n) }
+      [0, 600, nil, 400_000_000].each_with_index { |wait, n| AccountJob.set(wait ? { wait: } : { wait_until: due }).perform_later(n) }
       "text".delay(run_at: due).size
     end
     stored = Delayed::Job.order(:id).third.payload_object.job_data
 
-    assert_match(/1 in all/, assert_raises(Fairlead::Error) { Fairlead::ActiveJob.move_over }.message) # the agent keeps a job for a year
+    assert_match(/1 in all/, assert_raises(Fairlead::Error) { Fairlead::ActiveJob.move_over }.message) # the agent keeps a job for ten years
     moved, *others = unfinished
 
     assert_equal ["acme", "AccountJob/2", stored.merge("provider_job_id" => moved.id)], [moved.key, moved.lock, JSON.parse(moved.data)]

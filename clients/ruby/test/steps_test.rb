@@ -91,7 +91,7 @@ class StepsTest < Minitest::Test
   def test_bad_arguments_store_nothing
     store = Fairlead::Testing::FakeSteps.new
     message = Fairlead::Testing.deliver("", store)
-    ["366d", "soon", nil].each { |duration| assert_raises(ArgumentError) { message.sleep("nap", duration) } }
+    ["3655d", "soon", nil].each { |duration| assert_raises(ArgumentError) { message.sleep("nap", duration) } }
     ["2020-01-02T03:04:05", 5, nil].each { |time| assert_raises(ArgumentError) { message.sleep_until("nap", time) } }
     ["", nil, "\xff"].each { |name| assert_raises(ArgumentError) { message.step(name) { flunk } } }
     assert_raises(ArgumentError) { message.step("nap") }

@@ -88,7 +88,7 @@ class TestEnqueue(Case):
         self.assertRaisesRegex(TypeError, "Unsupported type", tasks.echo.enqueue, object())
         self.assertRaisesRegex(TypeError, "tenant callable returned for shop.tasks.echo", tasks.echo.enqueue, account={})
         self.assertRaisesRegex(InvalidTask, "outermost decorator", tasks.renamed.enqueue)
-        self.assertRaisesRegex(FairleadError, "year|365", tasks.echo.using(run_after=timezone.now() + timedelta(days=400)).enqueue)
+        self.assertRaisesRegex(FairleadError, "year|365", tasks.echo.using(run_after=timezone.now() + timedelta(days=4000)).enqueue)
         self.assertEqual(list(jobs("default")), [])
 
     def test_a_lost_answer_does_not_store_a_task_twice(self):

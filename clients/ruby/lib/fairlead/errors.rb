@@ -48,13 +48,13 @@ module Fairlead
 
   # A verdict that brings the job back after +delay+ seconds.
   class Postponement < Verdict
-    LONGEST = 365 * 86_400
+    LONGEST = 3654 * 86_400 # the agent's limit of ten years, with their leap days
 
     attr_reader :delay
 
     def initialize(delay, reason = nil)
       @delay = Duration.time_left("delay", delay)
-      raise ArgumentError, "delay is #{delay.inspect}: use 0 seconds to 365 days" if @delay > LONGEST
+      raise ArgumentError, "delay is #{delay.inspect}: use 0 seconds to ten years" if @delay > LONGEST
 
       super(reason || format("again after %g s", @delay))
     end

@@ -100,13 +100,13 @@ module Fairlead
       steps.run(name, StepCost.new(cost, used), &block)
     end
 
-    # Returns the value of the job's signal with this name, or nil once +timeout+, which is at most a year, has passed without it.
+    # Returns the value of the job's signal with this name, or nil once +timeout+, which is at most ten years, has passed without it.
     # Until then the job pauses as in #sleep. The outcome is stored, and an earlier signal counts.
     def wait_for(name, timeout:)
       steps.wait_for(name, timeout)
     end
 
-    # Waits for up to a year without holding a slot. It stores its waking time as a step, and raises Paused until then.
+    # Waits for up to ten years without holding a slot. It stores its waking time as a step, and raises Paused until then.
     # A stored sleep ignores +duration+, and a negative one means no wait. While other threads or fibers run steps, it waits for them first.
     def sleep(name, duration)
       steps.sleep(name) { |now| now + Duration.seconds("its duration", duration) }

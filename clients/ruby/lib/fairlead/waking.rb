@@ -20,14 +20,14 @@ module Fairlead
     # Returns the timeout of a wait, in seconds.
     def self.timeout(value)
       seconds = Duration.time_left("timeout", value)
-      raise ArgumentError, "timeout is #{value.inspect}, but the limit is 365 days" if seconds > Postponement::LONGEST
+      raise ArgumentError, "timeout is #{value.inspect}, but the limit is ten years" if seconds > Postponement::LONGEST
 
       seconds
     end
 
     # Returns the value that a new sleep stores.
     def self.text(wake_at, now)
-      raise ArgumentError, "it would last until #{wake_at}, but the limit is 365 days" if wake_at - now > Postponement::LONGEST
+      raise ArgumentError, "it would last until #{wake_at}, but the limit is ten years" if wake_at - now > Postponement::LONGEST
 
       [wake_at, now].max.getutc.iso8601(6)
     end

@@ -7,6 +7,7 @@ module Fairlead
     # Sends lists of settlements to an agent of any version, for one thread.
     class Courier
       MAX_REQUEST = 2 << 20 # bytes: half of what the agent takes
+      OLDER_MAX_DELAY = 365 * 86_400 # seconds: the limit of an agent up to 0.8.0
       BASIC = %i[token result delay reason lease].freeze
       ENCODED = %i[output progress].freeze
 
@@ -46,7 +47,7 @@ module Fairlead
         return ask_halves(settlements) if settlements.size > 1
 
         advice = "The agent may need an upgrade; resending without cost, output and progress. " \
-                 "A pause becomes a plain snooze. Any other snooze becomes a retry"
+                 "A delay is cut to a year. A pause becomes a plain snooze. Any other snooze becomes a retry"
         @state.log(:warn, "#{error.message}. #{advice}") unless @warned
         @warned = true
         ask(reduced)
@@ -63,7 +64,10 @@ module Fairlead
         pause[:own_snooze] ? snooze : { cost: 0, **snooze }
       end
 
+      def too_long?(settlement) = Duration.seconds("delay", settlement[:delay] || 0) > OLDER_MAX_DELAY
+
       def basic(settlement)
+        return settlement.merge(delay: Duration.spell(OLDER_MAX_DELAY)) if too_long?(settlement) # a sleep then pauses again for the rest
         return plain_snooze(settlement) if settlement[:pause]
         return settlement.merge(scope: "key") if settlement[:scope] == "queue" # which still uses no attempt
 
