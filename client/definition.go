@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"reflect"
 
 	"github.com/fairlead/fairlead/agent/api"
 )
@@ -55,7 +56,10 @@ func (d JobDefinition[In, Out]) Publish(ctx context.Context, payload In, options
 	if len(options.Data) > 0 || options.Kind != "" || options.ContentType != "" {
 		return api.Published{}, errors.New("client: a job definition sets Data, Kind and ContentType itself: leave them empty")
 	}
-	data, err := encodeTyped(payload, decodeRequired, lossCheck{text: true})
+	data, err := encodeTyped(payload, decodeRequired)
+	if err == nil {
+		err = lossCheck{}.find(reflect.ValueOf(&payload))
+	}
 	if err != nil {
 		return api.Published{}, fmt.Errorf("%w: %w", ErrInvalidPayload, err)
 	}
@@ -68,20 +72,23 @@ func (d JobDefinition[In, Out]) Publish(ctx context.Context, payload In, options
 
 // Handle returns a Handler that passes each payload to handle, and stores the result as the job's output. It rejects a
 // job whose payload is not valid, and treats a job of another kind as [Mux.Run] does. Pass the Handler to Work, or put
-// it into a Mux beside others.
+// it into a Mux beside others. A valid output is stored even if JSON changes it, and the change is logged.
 func (d JobDefinition[In, Out]) Handle(handle func(ctx context.Context, m *Message, payload In) (Out, error)) Handler {
 	return Mux{d.kind: func(ctx context.Context, m *Message) error {
 		payload, err := decodeRequired[In](m.Data)
 		if err != nil {
-			return &resultError{err: fmt.Errorf("%w: %w", ErrInvalidPayload, err), result: api.Reject, cause: api.CauseInvalidPayload}
+			return rejectInvalid(fmt.Errorf("%w: %w", ErrInvalidPayload, err))
 		}
 		output, err := handle(ctx, m, payload)
 		if err != nil {
 			return err
 		}
-		data, err := encodeTyped(output, decodeOptional, lossCheck{}) // text that was cut within a character must not fail a finished job
+		data, err := encodeTyped(output, decodeOptional)
 		if err != nil {
 			return fmt.Errorf("%w: %w", ErrInvalidOutput, err)
+		}
+		if loss := (lossCheck{}).find(reflect.ValueOf(&output)); loss != nil { // the work is done, and must not be repeated
+			m.logger().Warn("client: a job's output is stored, but does not read back as it was", "queue", m.Queue, "seq", m.Seq, "change", loss)
 		}
 		return m.SetOutput(json.RawMessage(data))
 	}}.Run

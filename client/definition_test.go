@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"os/exec"
 	"strings"
@@ -127,7 +128,7 @@ func TestDefinitionsRefuseWrongTypesAtCompileTime(t *testing.T) {
 	}
 }
 
-func TestAValueThatWouldChangeIsRefused(t *testing.T) {
+func TestOnlyAPublishRefusesAValueThatWouldBeLost(t *testing.T) {
 	type order struct {
 		Lines  []map[string]any `json:"lines"`
 		ID     int64
@@ -135,22 +136,26 @@ func TestAValueThatWouldChangeIsRefused(t *testing.T) {
 		cache  any
 	}
 	const odd = 1<<53 + 1
-	fakeForDefinitions(t)
+	agent := fakeForDefinitions(t)
 	job := client.DefineJob[order, order]("default", "order")
 	with := func(value any) order { return order{[]map[string]any{{"item": value}}, odd, odd, odd} }
-	for _, value := range []any{odd, []uint64{odd}, "\xff"} {
+	for _, value := range []any{odd, []uint64{odd}, "\xff", "\xc3a"} {
 		if _, err := job.Publish(t.Context(), with(value), client.Message{}); !errors.Is(err, client.ErrInvalidPayload) || !strings.Contains(err.Error(), "lines.0.item") {
 			t.Errorf("publishing %#v: %v", value, err)
 		}
 	}
-	for _, value := range []any{nil, 17, 1 << 60, 0.1, "\uFFFD", []byte{0xff}, time.Now(), essay{}} {
+	for _, value := range []any{nil, 17, 1 << 60, 0.1, "\uFFFD", "café"[:4], []byte{0xff}, time.Now(), essay{}} {
 		if _, err := job.Publish(t.Context(), with(value), client.Message{}); err != nil {
 			t.Errorf("publishing %#v: %v", value, err)
 		}
 	}
+	var logged strings.Builder
 	handler := job.Handle(func(context.Context, *client.Message, order) (order, error) { return with(odd), nil })
-	if err := handler(t.Context(), &client.Message{Kind: "order", Data: []byte("{}")}); !errors.Is(err, client.ErrInvalidOutput) {
-		t.Errorf("returning a large number: %v", err)
+	if err := client.Work(t.Context(), "default", 1, handler, client.Limit(1), client.Logger(slog.New(slog.NewTextHandler(&logged, nil)))); err != nil {
+		t.Fatal(err)
+	}
+	if got := agent.Settled()[0]; got.Result != api.Ack || !strings.Contains(string(got.Output), `"item":9007199254740993`) || !strings.Contains(logged.String(), "lines.0.item") {
+		t.Errorf("returning a large number gave %+v, and logged %q", got, logged.String())
 	}
 }
 
@@ -165,7 +170,7 @@ func TestASignalOfTheWrongTypeRejectsItsJob(t *testing.T) {
 	if err := errors.Join(publishErr, signalErr, err); err != nil {
 		t.Fatal(err)
 	}
-	if got := agent.Settled()[0]; got.Result != api.Reject || !strings.Contains(got.Reason, `"draft"`) || !strings.Contains(got.Reason, "due: ") {
+	if got := agent.Settled()[0]; got.Result != api.Reject || got.Cause != api.CauseInvalidPayload || !strings.Contains(got.Reason, `"draft"`) || !strings.Contains(got.Reason, "due: ") {
 		t.Errorf("want a rejection that names the signal and the field: %+v", got)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"log/slog"
 	"sync"
 	"time"
 	"unicode/utf8"
@@ -129,6 +130,16 @@ func (m *Message) reportInvalid(what string, err error) error {
 		r.worker.log.Warn("client: a job's "+what+" is dropped", "queue", m.Queue, "seq", m.Seq, "error", err)
 	}
 	return nil
+}
+
+// logger returns the logger of the message's worker, or the default one for a Message that was created outside Work.
+func (m *Message) logger() *slog.Logger {
+	r := m.lockReport()
+	defer r.mu.Unlock()
+	if r.worker == nil {
+		return slog.Default()
+	}
+	return r.worker.log
 }
 
 // lockReport returns the message's report with its mutex held, and creates the report if necessary. The caller must

@@ -13,10 +13,11 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
-// WaitFor returns the value of the job's signal with the given name. ok is false if the timeout, which is at most a year,
+// WaitFor returns the value of the job's signal with the given name. ok is false if the timeout, which is at most ten years,
 // has passed without that signal. Until one of the two happens, the job pauses as in [Sleep], and WaitFor returns
 // [ErrPaused]. The outcome is stored, so later runs get the same result. A signal that came before the call counts.
-// A value that does not fit T rejects the job, because a retry would get the same value.
+// A value that does not fit T rejects the job, because a retry would get the same value. During the queue's
+// unknown_kind_grace, the agent puts that job off instead.
 //
 // For a Message that was created outside Work, as in a test, the wait times out at once.
 func WaitFor[T any](ctx context.Context, m *Message, name string, timeout time.Duration) (value T, ok bool, err error) {
@@ -35,7 +36,7 @@ func WaitFor[T any](ctx context.Context, m *Message, name string, timeout time.D
 		}
 		if wait.Value != nil {
 			if err := json.Unmarshal(wait.Value, &value); err != nil {
-				return value, false, run.abort(Reject(fmt.Errorf(
+				return value, false, run.abort(rejectInvalid(fmt.Errorf(
 					"client: the value of the signal %q does not fit the type %T: %w; a stored signal cannot be replaced", name, value, withFieldName[T](wait.Value, err))))
 			}
 			return value, true, nil

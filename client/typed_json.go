@@ -11,13 +11,10 @@ import (
 )
 
 // encodeTyped returns value as JSON. It decodes the JSON as the receiver will, so that the sender gets the error.
-func encodeTyped[T any](value T, decode func([]byte) (T, error), check lossCheck) ([]byte, error) {
+func encodeTyped[T any](value T, decode func([]byte) (T, error)) ([]byte, error) {
 	data, err := json.Marshal(&value) // a pointer, so that a MarshalJSON method with a pointer receiver is used
 	if err == nil {
 		_, err = decode(data)
-	}
-	if err == nil {
-		err = check.find(reflect.ValueOf(&value))
 	}
 	return data, err
 }

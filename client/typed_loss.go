@@ -20,7 +20,6 @@ const maxLossDepth = 100
 // lossCheck finds what encoding/json changes without an error: an integer that is rounded because it is decoded into an
 // interface, and text that is not UTF-8.
 type lossCheck struct {
-	text    bool     // also check strings
 	untyped bool     // the value is inside an interface
 	path    []string // the fields that lead to the value
 }
@@ -33,10 +32,10 @@ func (c lossCheck) find(v reflect.Value) error {
 	case v.Kind() == reflect.Pointer || v.Kind() == reflect.Interface:
 		c.untyped = c.untyped || v.Kind() == reflect.Interface
 		return c.find(v.Elem())
-	case c.text && v.Kind() == reflect.String && !utf8.ValidString(v.String()):
-		return c.refuse("the string is not valid UTF-8, and would arrive changed: use []byte")
+	case v.Kind() == reflect.String && !isText(v.String()):
+		return c.refuse("the string is not valid UTF-8, and arrives changed: use []byte")
 	case c.untyped && isRoundedAsFloat(v):
-		return c.refuse("the number would arrive rounded to a float64: declare its type instead of any")
+		return c.refuse("the number arrives rounded to a float64: declare its type instead of any")
 	}
 	parent := len(c.path)
 	for name, member := range encodedMembers(v) {
@@ -60,6 +59,16 @@ func encodesItself(t reflect.Type) bool {
 	pointer := reflect.PointerTo(t)
 	return t.Kind() == reflect.Slice && t.Elem().Kind() == reflect.Uint8 ||
 		pointer.Implements(reflect.TypeFor[json.Marshaler]()) || pointer.Implements(reflect.TypeFor[encoding.TextMarshaler]())
+}
+
+// isText reports whether s is UTF-8. Its last character may be cut off, as by s[:100], which loses nothing more.
+func isText(s string) bool {
+	for i, r := range s {
+		if r == utf8.RuneError && !strings.HasPrefix(s[i:], string(utf8.RuneError)) {
+			return !utf8.FullRuneInString(s[i:])
+		}
+	}
+	return true
 }
 
 func isRoundedAsFloat(v reflect.Value) bool {

@@ -119,7 +119,7 @@ const (
 	// CauseUnknownKind means that the worker has no handler for the job's kind. During the queue's unknown_kind_grace,
 	// the agent puts the job off instead of applying a nack or a reject.
 	CauseUnknownKind Cause = "unknown_kind"
-	// CauseInvalidPayload means that the payload does not have the type that the handler expects. The same grace applies.
+	// CauseInvalidPayload means that the payload or a signal does not have the type that the handler expects. The same grace applies.
 	CauseInvalidPayload Cause = "invalid_payload"
 )
 

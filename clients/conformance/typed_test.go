@@ -26,6 +26,20 @@ type typedSummary struct {
 	Year  int `json:"year"`
 }
 
+// scoredSummary is what the workers return. In each language, the score is a value that does not read back as it was.
+type scoredSummary struct {
+	typedSummary
+	Score any `json:"score"`
+}
+
+// summarize is the Go worker. If the text is "wait", the job first waits for the signal "draft".
+func summarize(ctx context.Context, m *client.Message, doc typedDoc) (summary scoredSummary, err error) {
+	if doc.Text == "wait" {
+		_, _, err = client.WaitFor[typedDoc](ctx, m, "draft", time.Hour)
+	}
+	return scoredSummary{typedSummary{len(strings.Fields(doc.Text)), doc.Due.Year()}, int64(1<<53 + 1)}, err
+}
+
 // pythonWithPydantic prefers the interpreter of .ci/frameworks, which has a fixed version of pydantic.
 func pythonWithPydantic(t *testing.T) string {
 	t.Helper()
@@ -66,9 +80,7 @@ func startTypedWorkers(t *testing.T, settings string) (*agent, map[string][2]str
 	t.Cleanup(working.Wait)
 	ctx := t.Context()
 	working.Go(func() {
-		_ = a.app.Work(ctx, "go", 1, client.DefineJob[typedDoc, typedSummary]("go", "summarize").Handle(func(_ context.Context, _ *client.Message, doc typedDoc) (typedSummary, error) {
-			return typedSummary{len(strings.Fields(doc.Text)), doc.Due.Year()}, nil
-		}))
+		_ = a.app.Work(ctx, "go", 1, client.DefineJob[typedDoc, scoredSummary]("go", "summarize").Handle(summarize))
 	})
 	for name, script := range scripts {
 		testbinary.Start(t, name, typedCommand(ctx, a.socket, script[0], script[1], "work", name))
@@ -76,11 +88,11 @@ func startTypedWorkers(t *testing.T, settings string) (*agent, map[string][2]str
 	return a, scripts
 }
 
-// A newer worker may be able to read the payload.
-func TestTheGraceCoversAnInvalidPayload(t *testing.T) {
+// A newer worker may be able to read the value.
+func TestTheGraceCoversAnInvalidPayloadOrSignal(t *testing.T) {
 	longtest.Only(t)
 	t.Parallel()
-	a, _ := startTypedWorkers(t, ", history: 1h, unknown_kind_grace: 15m"+oneAttempt)
+	a, _ := startTypedWorkers(t, ", history: 1h, steps: true, unknown_kind_grace: 15m"+oneAttempt)
 	for queue := range a.queues {
 		published, err := a.app.Publish(t.Context(), queue, client.Message{Kind: "summarize", Data: []byte(`{"fullText":17}`)})
 		if err != nil {
@@ -91,14 +103,28 @@ func TestTheGraceCoversAnInvalidPayload(t *testing.T) {
 		if job.State.Ended() || !strings.Contains(job.SnoozeReason, "fullText") {
 			t.Errorf("the worker in %s did not put the job off: %+v", queue, job)
 		}
+		if queue == "node" { // its waits have no type at run time
+			continue
+		}
+		published, err = a.app.Publish(t.Context(), queue, client.Message{Kind: "summarize", Data: []byte(`{"fullText":"wait","due":"2030-06-01T00:00:00Z"}`)})
+		if err != nil {
+			t.Fatal(err)
+		}
+		s.paused(published.Seq, api.PauseSignal)
+		if _, err := a.app.Signal(t.Context(), queue, client.JobRef{Seq: published.Seq}, "draft", map[string]int{"fullText": 17}); err != nil {
+			t.Fatal(err)
+		}
+		if job := s.jobWhen(published.Seq, "the signal is read", func(job *api.Job) bool { return strings.Contains(job.SnoozeReason, "fullText") }); job.State.Ended() {
+			t.Errorf("the worker in %s did not put off a job with an invalid signal: %+v", queue, job)
+		}
 	}
 }
 
-// Each language publishes to all three.
+// Each language publishes to all three. The jobs have one attempt, which the change in each output must not fail.
 func TestTypedJobsMixLanguages(t *testing.T) {
 	longtest.Only(t)
 	t.Parallel()
-	a, scripts := startTypedWorkers(t, ", history: 1h")
+	a, scripts := startTypedWorkers(t, ", history: 1h"+oneAttempt)
 	ctx, cancel := context.WithTimeout(t.Context(), 4*patience)
 	defer cancel()
 	for name, script := range scripts {

@@ -31,6 +31,7 @@ const (
 	freePause  = "a pause reports the cost 0, which refunds the steps that have run"
 	earlySleep = "a sleep pauses its job while another branch can go on"
 	pastSleep  = "a sleep whose time has passed is an error"
+	strictType = "a valid value that changes its form in JSON is refused, which repeats finished work"
 )
 
 var corrections = []correction{
@@ -61,6 +62,10 @@ var corrections = []correction{
 	{"85292a10", "python", "test_a_stopping_worker_pauses_before_its_next_new_step", freePause},
 	{"85292a10", "node", "a pause in one branch of Promise.all waits for the steps of the others", earlySleep},
 	{"85292a10", "node", "a sleep refuses a bad duration before it stores anything, and the value of another step", pastSleep},
+	{"340faac2", "go", "TestAValueThatWouldChangeIsRefused", strictType},
+	{"340faac2", "python", "test_a_value_that_would_change_is_refused", strictType},
+	{"340faac2", "python", "test_payloads_outputs_and_steps_are_compared", strictType},
+	{"340faac2", "node", "a number or a date that would arrive as null is refused", strictType},
 }
 
 func TestReleasedSuites(t *testing.T) {

@@ -5,6 +5,7 @@ const { inspect, types } = builtin('node:util');
 const { FairleadError, Reject } = require('./errors.js');
 const { byKind } = require('./kinds.js');
 const { wait } = require('./lookup.js');
+const { log } = require('./log.js');
 const { publish } = require('./publish.js');
 const { describeLoss, encodeTyped, withDefaults } = require('./round-trip.js');
 const { checkSchema, validate } = require('./schemas.js');
@@ -39,7 +40,7 @@ function defineJob(queue, kind, { input, output, ...unknown } = {}) {
     async publish(payload, options = {}) {
       const fixed = { kind, contentType: 'application/json' };
       for (const name of Object.keys(fixed)) if (name in options) throw new TypeError(`a job definition sets ${name} itself: leave it out`);
-      return publish(queue, await write(input, payload, invalidPayload), { ...options, ...fixed });
+      return publish(queue, await write(input, payload, invalidPayload, `the payload of a job of the kind "${kind}"`), { ...options, ...fixed });
     },
     handle(handler) {
       if (typeof handler !== 'function' || types.isGeneratorFunction(/** @type {unknown} */ (handler))) {
@@ -48,7 +49,7 @@ function defineJob(queue, kind, { input, output, ...unknown } = {}) {
       /** @type {(...args: Parameters<import('../index.js').Handler>) => Promise<void>} */
       const run = async (message, context) => {
         const value = await handler(await readPayload(input, message), /** @type {import('../index.js').StepMessage} */ (message), context);
-        const json = await write(output, value, invalidOutput, { allowLoss: !output });
+        const json = await write(output, value, invalidOutput, `the output of job ${message.seq} of ${message.queue}`);
         if (value !== undefined || json !== 'null') message.output = JSON.parse(json);
       };
       return Object.assign(byKind({ [kind]: run }), { kind });
@@ -59,10 +60,10 @@ function defineJob(queue, kind, { input, output, ...unknown } = {}) {
 }
 
 /**
- * Returns a value as JSON that the schema accepts. With `allowLoss`, a number such as NaN may become null, as in a plain handler's output.
- * @type {(schema: Schema | undefined, value: unknown, refuse: (problem: string) => Error, options?: { allowLoss?: boolean }) => Promise<string>}
+ * Returns a value as JSON that the schema accepts. If a number such as NaN becomes null, it logs that under the value's name.
+ * @type {(schema: Schema | undefined, value: unknown, refuse: (problem: string) => Error, name: string) => Promise<string>}
  */
-async function write(schema, value, refuse, { allowLoss = false } = {}) {
+async function write(schema, value, refuse, name) {
   let encoded;
   try {
     encoded = encodeTyped(value);
@@ -72,7 +73,7 @@ async function write(schema, value, refuse, { allowLoss = false } = {}) {
   const { json, losses } = encoded;
   const parsed = schema && await validate(schema, JSON.parse(json), refuse);
   const loss = describeLoss(losses, parsed);
-  if (loss && !allowLoss) throw refuse(loss);
+  if (loss) log('fairlead:', `${name} does not read back as it was: ${loss}`);
   return schema ? withDefaults(schema, json, parsed) : json;
 }
 

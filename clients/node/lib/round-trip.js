@@ -1,5 +1,5 @@
 'use strict';
-// Makes sure that a typed value arrives as it was sent, and is the same for every reader.
+// Finds what JSON changes in a typed value, and makes sure that the value is the same for every reader.
 const { builtin } = require('./builtin.js');
 const { isDeepStrictEqual, types } = builtin('node:util');
 const { encode, readable } = require('./json.js');
@@ -35,7 +35,7 @@ function encodeTyped(value) {
  */
 function describeLoss(losses, parsed) {
   const loss = losses.find(({ path }) => parsed === undefined || path.reduce((part, name) => part?.[name], parsed) !== undefined);
-  return loss && [loss.path.join('.'), `${loss.value} would arrive as null`].filter(Boolean).join(': ');
+  return loss && [loss.path.join('.'), `${loss.value} arrives as null`].filter(Boolean).join(': ');
 }
 
 /**

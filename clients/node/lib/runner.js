@@ -8,6 +8,7 @@ const { runningToken } = require('./delivery.js');
 const { performance, setImmediate, unixNow } = require('./clock.js');
 const { FairleadError } = require('./errors.js');
 const { frames } = require('./frames.js');
+const { log } = require('./log.js');
 const { Message } = require('./message.js');
 const { StepStore } = require('./step-store.js');
 const { verdict } = require('./verdict.js');
@@ -239,15 +240,6 @@ const revive = (problem) => new FairleadError(problem.code, problem.message, pro
 function print(problem, message) {
   if (message) log(`fairlead: ${message.queue} ${message.seq}, attempt ${message.attempt}:`, problem);
   else log('fairlead:', problem.message);
-}
-
-/** @type {(title: string, value: unknown) => void} */
-function log(title, value) {
-  try {
-    console.error(title, value);
-  } catch {
-    console.error(title, 'something that cannot be printed');
-  }
 }
 
 module.exports = { Runner };

@@ -86,9 +86,17 @@ test('a value that does not parse to itself is sent as it was given', async () =
   }
 });
 
-test('a number or a date that would arrive as null is refused', async () => {
-  for (const price of [NaN, Infinity, new Date('soon')]) {
-    await assert.rejects(echo.publish({ lines: [{ price }] }), { code: 'invalid_payload', message: /lines\.0\.price: .*null/ });
+test('a number or a date that becomes null is stored and logged', async (t) => {
+  const logged = t.mock.method(console, 'error', () => {});
+  const Nullable = schema((value) => ({ value }));
+  for (const job of [echo, defineJob('q', 'rate', { input: Nullable, output: Nullable })]) {
+    for (const price of [NaN, Infinity, new Date('soon')]) {
+      logged.mock.resetCalls();
+      const published = await job.publish({ lines: [{ price }] });
+      await agent.work('q', job.handle((order) => ({ ...order, total: price })), quiet);
+      assert.deepEqual(await job.result(published), { lines: [{ price: null }], total: null });
+      assert.match(logged.mock.calls.map((call) => call.arguments.join(' ')).join('\n'), /^.*payload.*lines\.0\.price: .*null\n.*output.*total: .*null$/);
+    }
   }
 });
 

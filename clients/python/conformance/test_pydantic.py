@@ -2,10 +2,11 @@
 
 import unittest
 from dataclasses import dataclass
-from datetime import date
+from datetime import date, datetime
 from functools import partial
 from pathlib import Path
 from typing import Annotated, Any, Optional, Union
+from uuid import uuid4
 
 import pydantic
 from fairlead_client import FairleadError, define_job
@@ -41,6 +42,7 @@ class Note:
 
 
 Charge, Refund = (create_model(name, amount=(int, ...)) for name in ("Charge", "Refund"))
+Key = create_model("Key", secret=(SecretStr, ...))
 
 
 @dataclass
@@ -79,21 +81,40 @@ class TestPydantic(unittest.TestCase):
     def test_a_model_reads_its_own_payload(self):
         self.assertEqual(Page.model_validate_json(message(PAGE).data), PAGE)
 
-    def test_a_value_that_would_change_is_refused(self):
+    def test_a_value_that_would_be_lost_is_refused(self):
         for annotation, value in (
             (SecretStr, SecretStr("abc")),
             (Optional[set[SecretStr]], {SecretStr("abc")}),
             (dict[str, Any], {"a": SecretStr("abc")}),
-            (Any, create_model("Key", secret=(SecretStr, ...))(secret="abc")),
+            (Any, Key(secret="abc")),
+            (Union[dict, Key], Key(secret="abc")),
             (Open, Open(secret=SecretStr("abc"))),
             (Union[Charge, Refund], Refund(amount=5)),
             (Annotated[str, pydantic.AfterValidator(lambda text: text + "!")], "abc"),
+            (Annotated[list[str], pydantic.AfterValidator(lambda tags: [*tags, "new"])], ["abc"]),
         ):
             model = create_model("Order", part=(annotation, ...))
             with self.subTest(annotation), FakeAgent():
                 with self.assertRaisesRegex(FairleadError, "invalid_payload.* part") as raised:
                     define_job("q", "k", input=model).publish(model(part=value))
-                self.assertNotIn("abc", str(raised.exception))
+                with self.assertLogs("fairlead_client", "WARNING") as logs:
+                    message().step("s", partial(model, part=value), type=model)
+                self.assertNotIn("abc", f"{raised.exception} {logs.output}")
+
+    def test_a_stamp_and_a_first_conversion_are_accepted(self):
+        for annotation, value in (
+            (Union[date, str], date(2030, 1, 2)),
+            (Union[datetime, str], "2030-01-02T03:04:05"),
+            (Annotated[datetime, pydantic.AfterValidator(lambda _: datetime.now())], datetime(2030, 1, 2)),
+            (Annotated[str, pydantic.AfterValidator(lambda _: f"run-{uuid4()}")], ""),
+            (Annotated[datetime, pydantic.PlainSerializer(lambda _: datetime.now())], datetime(2030, 1, 2)),
+            (Annotated[str, pydantic.AfterValidator(str.strip)], " a "),
+            (Annotated[list[int], pydantic.AfterValidator(lambda ids: sorted(set(ids)))], [2, 1, 2]),
+        ):
+            model = create_model("Order", part=(annotation, ...))
+            with self.subTest(annotation), FakeAgent() as agent:
+                define_job("q", "k", input=model).publish(model.model_construct(part=value))
+                self.assertEqual(len(agent.waiting), 1)
 
     def test_a_model_may_round_reorder_and_respell(self):
         for annotation, value, arrives in (

@@ -43,7 +43,7 @@ class JobDefinition(Generic[In, Out]):
         """Validate a payload, and store it as JSON. It takes the options of :func:`publish`, except ``kind`` and ``content_type``.
 
         Raises :class:`FairleadError` with the code ``invalid_payload``, and sends nothing, if the payload does not fit its type, or
-        would not arrive as it was sent.
+        if a part of it would be lost or replaced on its way.
         """
         if fixed := options.keys() & {"kind", "content_type"}:
             raise TypeError(f"a job definition sets {min(fixed)} itself: leave it out")
@@ -117,7 +117,7 @@ class JobDefinition(Generic[In, Out]):
 
     def _set_output(self, message: Message, value: object) -> None:
         try:
-            text = self._output.write(value)
+            text = self._output.write_result(value, f"the output of {message!r}")
         except ValueError as problem:
             raise _invalid_output(problem) from None
         if value is not None:

@@ -1,7 +1,7 @@
 """Compares a typed value with what its JSON reads back as.
 
-A value may take the type that its annotation declares, so a tuple may become a list, and a subclass its base class. It may not become
-another member of its union, and its contents may not change.
+Most changes lose nothing: a date in a union with str arrives as text, and a validator may stamp the time. A change is a loss if it
+masks a secret, turns a model into another, merges two keys, or applies a conversion for the second time.
 """
 
 from __future__ import annotations
@@ -11,10 +11,11 @@ import sys
 import types
 from collections import Counter, deque
 from collections.abc import Callable, Iterator, Mapping, Set
+from enum import Enum
 from functools import lru_cache
 from itertools import chain
 from pathlib import PurePath
-from typing import Any, Union, get_args, get_origin, get_type_hints
+from typing import Any, NamedTuple, Union, get_args, get_origin, get_type_hints
 from uuid import UUID
 
 from .reports import encode
@@ -22,14 +23,27 @@ from .reports import encode
 UNIONS = (Union, getattr(types, "UnionType", Union))
 
 _COLLECTIONS = (list, tuple, deque, Set)
-_CHANGED = "it would arrive with another value"
-_MASKED = "the secret would arrive as asterisks: exclude the field, or give it a serializer that reveals the secret"
+_CHANGED = "it arrives with another value"
+_TWICE = "it is converted twice: make its validator, serializer or __post_init__ leave its own result unchanged"
+_MASKED = "the secret arrives as asterisks: exclude the field, or give it a serializer that reveals the secret"
+
+# A salted hash or a ciphertext differs each time, as a stamp does. But it has more characters than a time or an id.
+_MAX_STAMP = 56
 
 Members = frozenset[type]
 """The classes that are members of a union anywhere in a field's annotation."""
 
-Changes = Iterator[tuple[str, str]]
-"""The path and a description of each change. A description never quotes a value, which may be a secret."""
+
+class Change(NamedTuple):
+    """One difference between a value and what it reads back as."""
+
+    path: str
+    problem: str  # it never quotes a value, which may be a secret
+    is_loss: bool = False
+    may_be_stamp: bool = True
+
+
+Changes = Iterator[Change]
 
 
 def union_members(annotation: Any) -> Members:
@@ -51,12 +65,24 @@ def union_members(annotation: Any) -> Members:
     return frozenset(members)
 
 
-def first_change(sent: Any, arrived: Any, members: Members, has_same_json: Callable[[], bool]) -> tuple[str, str] | None:
-    """Return the first change that is not allowed. If both values have the same JSON, a serializer has rounded them on purpose."""
+def worst_change(sent: Any, arrived: Any, members: Members, write: Callable[[Any], Any], read: Callable[[Any], Any]) -> Change | None:
+    """Return the first loss, or else the first change that is no stamp. ``write`` gives a value's JSON, and ``read`` reverses that."""
     found = list(changes(sent, arrived, members))
-    if found and has_same_json():
-        found = [change for change in found if change[1] != _CHANGED]
-    return found[0] if found else None
+    if found and write(sent) == write(arrived):  # a serializer has rounded the value on purpose
+        found = [change for change in found if change.problem != _CHANGED]
+    if any(change.problem == _CHANGED for change in found):
+        try:
+            unstable = {change.path for change in changes(arrived, read(write(arrived)), members)}
+        except ValueError:  # the type refuses what one more conversion gives
+            unstable = {change.path for change in found}
+        # A conversion gives the same result for the same input. This trip comes last, so it sees any tick that the other one saw.
+        stamps = {change.path for change in changes(arrived, read(write(sent)), members) if change.may_be_stamp}
+        found = [
+            Change(change.path, _TWICE, is_loss=True) if change.problem == _CHANGED and change.path in unstable else change
+            for change in found
+            if change.problem != _CHANGED or change.path not in stamps
+        ]
+    return max(found, key=lambda change: change.is_loss, default=None)
 
 
 def changes(sent: Any, arrived: Any, members: Members, path: str = "") -> Changes:
@@ -67,24 +93,25 @@ def changes(sent: Any, arrived: Any, members: Members, path: str = "") -> Change
         yield from _collection_changes(sent, arrived, members, path)
     elif hasattr(sent, "get_secret_value"):
         if sent != arrived and sent.get_secret_value() != arrived:
-            yield path, _MASKED
+            yield Change(path, _MASKED, is_loss=True)
     elif isinstance(sent, (int, float)) and isinstance(arrived, (int, float)):
         if sent != arrived and repr(sent) != repr(arrived):  # NaN is not equal to itself
-            yield path, _CHANGED
+            yield Change(path, _CHANGED)
+    elif (fields := _fields(sent.__class__)) is not None and isinstance(arrived, Mapping):
+        yield from _masked_secrets({name: getattr(sent, name, None) for name in fields} | _extras(sent), arrived, path)
     elif _becomes_other_member(sent, arrived, members):
-        advice = "give the members of its union different JSON, for example with a Literal field"
-        if isinstance(sent, float) and arrived is None:
-            advice = "JSON has only finite numbers"
-        yield path, f"this {type(sent).__name__} would arrive as {type(arrived).__name__}: {advice}"
+        problem = f"this {type(sent).__name__} arrives as {type(arrived).__name__}"
+        if all(isinstance(value, Enum) or _fields(value.__class__) is not None for value in (sent, arrived)):
+            yield Change(path, f"{problem}: give the members of its union different JSON, for example with a Literal field", is_loss=True)
+        else:
+            yield Change(path, problem)
     elif (fields := _fields(arrived.__class__)) is not None:
         for name, own_members in fields.items():
             if name in (_fields(sent.__class__) or ()):
                 yield from changes(getattr(sent, name, None), getattr(arrived, name, None), own_members, f"{path}.{name}")
         yield from _masked_secrets(_extras(sent), _extras(arrived), path)
-    elif (fields := _fields(sent.__class__)) is not None and isinstance(arrived, Mapping):
-        yield from _masked_secrets({name: getattr(sent, name, None) for name in fields} | _extras(sent), arrived, path)
     elif type(sent) is type(arrived) and not _same(sent, arrived):
-        yield path, _CHANGED
+        yield Change(path, _CHANGED, may_be_stamp=not isinstance(arrived, (str, bytes)) or len(arrived) <= _MAX_STAMP)
 
 
 def _extras(value: object) -> dict[str, Any]:
@@ -94,7 +121,7 @@ def _extras(value: object) -> dict[str, Any]:
 def _masked_secrets(sent: Mapping[str, Any], arrived: Mapping[Any, Any], path: str) -> Changes:
     """Yield the lost secrets among fields that arrive as plain JSON."""
     for name in filter(arrived.__contains__, sent):
-        yield from (change for change in changes(sent[name], arrived[name], frozenset(), f"{path}.{name}") if change[1] == _MASKED)
+        yield from (change for change in changes(sent[name], arrived[name], frozenset(), f"{path}.{name}") if change.problem == _MASKED)
 
 
 def _becomes_other_member(sent: Any, arrived: Any, members: Members) -> bool:
@@ -116,8 +143,10 @@ def _same(sent: Any, arrived: Any) -> bool:
 
 
 def _mapping_changes(sent: Mapping[Any, Any], arrived: Mapping[Any, Any], members: Members, path: str) -> Changes:
-    if len(sent) != len(arrived):
-        yield path, f"its {len(sent)} items would arrive as {len(arrived)}"
+    if len(arrived) <= len(set(map(str, sent))) < len(sent):
+        yield Change(path, f"its {len(sent)} items arrive as {len(arrived)}, because JSON writes each key as text", is_loss=True)
+    elif len(sent) != len(arrived):
+        yield Change(path, _CHANGED)
     for key, key_in_place in zip(sent, arrived):
         arrived_key = key if key in arrived else key_in_place
         yield from changes(key, arrived_key, members, f"{path}.{key}")
@@ -131,7 +160,7 @@ def _collection_changes(sent: Any, arrived: Any, members: Members, path: str) ->
                 yield from changes(item, next(iter(arrived), None), members, path)
         return
     if len(sent) != len(arrived):
-        yield path, f"its {len(sent)} items would arrive as {len(arrived)}"
+        yield Change(path, _CHANGED)
     if all(type(item) in (str, int) for item in chain(sent, arrived)) and Counter(sent) == Counter(arrived):
         return  # a validator that removes duplicates through a set can change the order
     for index, (item, other) in enumerate(zip(sent, arrived)):

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import dataclasses
 import json
+import logging
 import re
 import sys
 from collections import abc, deque
@@ -17,7 +18,9 @@ from uuid import UUID
 
 from . import models
 from .reports import encode
-from .round_trip import UNIONS, first_change, union_members
+from .round_trip import UNIONS, Change, union_members, worst_change
+
+log = logging.getLogger("fairlead_client")
 
 MAX_ISSUES = 10  # of a pydantic model, in one error
 
@@ -37,12 +40,26 @@ class Schema:
         return self._read(value, "")
 
     def write(self, value: Any) -> str:
-        """Return a value as JSON from which :meth:`read` restores it, or raise a ValueError that names the field."""
+        """Return a payload as JSON, or raise a ValueError that names the field that is invalid or would be lost."""
+        text, change = self._write(value)
+        if change and change.is_loss:
+            raise _invalid(change.path, change.problem)
+        return text
+
+    def write_result(self, value: Any, name: str) -> str:
+        """Return the result of finished work as JSON, or raise a ValueError if it is invalid. A change is only logged, under ``name``."""
+        text, change = self._write(value)
+        if change:
+            log.warning("%s is stored, but does not read back as it was: %s", name, _invalid(change.path, change.problem))
+        return text
+
+    def _write(self, value: Any) -> tuple[str, Change | None]:
         text = _json_of(value)
         arrived = self.read(json.loads(text))
-        if change := first_change(value, arrived, self._members, lambda: _json_of(arrived) == text):
-            raise _invalid(*change)
-        return text
+        try:
+            return text, worst_change(value, arrived, self._members, _json_of, lambda other: self.read(json.loads(other)))
+        except Exception:  # a comparison runs the application's code, and its failure shows no loss
+            return text, None
 
 
 def _json_of(value: Any) -> str:

@@ -22,7 +22,7 @@ from .delivery import running_token
 from .errors import MAX_DELAY, Duration, FairleadError, Paused, Reject, seconds
 from .failure import members
 from .messages import Message, unix_time, written
-from .outcome import MAX_WRAPPERS
+from .outcome import MAX_WRAPPERS, with_cause
 from .reports import encode, whole_cost
 from .schemas import Schema
 from .settling import OWN_SNOOZE, Settlement
@@ -341,7 +341,9 @@ class Steps:
         try:
             return schema.read(answer["value"]) if schema else answer["value"], None
         except ValueError as problem:
-            raise self._fail(Reject(f"the value of {call} does not fit its type: {problem}; a stored signal cannot be replaced")) from None
+            rejection = Reject(f"the value of {call} does not fit its type: {problem}; a stored signal cannot be replaced")
+            with_cause(rejection, "invalid_payload")  # a newer worker may know the value
+            raise self._fail(rejection) from None
 
     def _waking_time(self, call: _Call, when: Waking) -> float:
         """Return the stored waking time of a sleep, and store it first if the sleep is new."""
@@ -353,7 +355,7 @@ class Steps:
             except (OverflowError, TypeError, ValueError) as problem:
                 raise self._refuse_sleep(call, f"is not valid: {problem}") from None
             if not -math.inf < waking <= now + MAX_DELAY:
-                raise self._refuse_sleep(call, f"would last {waking - now:.0f} seconds, but the limit is 365 days")
+                raise self._refuse_sleep(call, f"would last {waking - now:.0f} seconds, but the limit is ten years")
             value = self._put(call, written(datetime.fromtimestamp(max(waking, now), timezone.utc)))
         try:
             return unix_time(value)
@@ -420,7 +422,7 @@ class Steps:
     def _put(self, call: _Call, value: Any, schema: Schema | None = None, cost: int | None = None) -> Any:
         with self._failing(call):
             if schema:
-                text = self._convert(call, schema.write, value)
+                text = self._convert(call, partial(schema.write_result, name=f"{call} of {self._message!r}"), value)
             else:
                 # Bytes would come back as a str, and only if they happened to be UTF-8.
                 text = encode(f"the value of {call}", value, sys.maxsize, bytes_as_text=False)
@@ -522,7 +524,7 @@ def _wait_timeout(call: _Call, timeout: Duration) -> float:
     with suppress(OverflowError, TypeError, ValueError):
         if (length := seconds(timeout)) <= MAX_DELAY:
             return max(0, length)
-    raise ValueError(f"the wait for the {call} has the timeout {timeout!r}: use seconds, a timedelta or text such as '3d', up to 365 days")
+    raise ValueError(f"the wait for the {call} has the timeout {timeout!r}: use seconds, a timedelta or text such as '3d', up to ten years")
 
 
 def at_agent(socket: str, stopping: threading.Event, message: Message) -> Steps:

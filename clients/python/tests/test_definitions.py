@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import itertools
 import json
 import unittest
 from dataclasses import dataclass, field
@@ -63,6 +64,16 @@ class Price:
 
     def __post_init__(self):
         self.cents *= 100
+
+
+@dataclass
+class Stamped:
+    """Each instance takes the next stamp from ``clock``."""
+
+    at: Any = None
+
+    def __post_init__(self):
+        self.at = next(self.clock)
 
 
 class Tone(Enum):
@@ -169,26 +180,47 @@ class TestSchemas(unittest.TestCase):
             schema = Schema(annotation)
             self.assertEqual(schema.read(json.loads(schema.write(value))), value)
 
-    def test_a_value_that_would_change_is_refused(self):
+    def test_a_value_that_would_be_lost_is_refused(self):
         for annotation, value, says in (
             (Booking, Booking(Refund(5)), "action: .*Refund.*Charge"),
             (dict[str, list[Booking]], {"a": [Booking(Charge(5)), Booking(Tip(5))]}, "a.1.action: .*Tip.*Charge"),
-            (set[Union[str, date]], {date(2030, 1, 2)}, ".*date.*str"),
-            (list[Optional[float]], [float("nan")], "0: .*float.*None"),
-            (list[float], [2**53 + 1], "0: "),
-            (Price, Price(1), "cents: "),
-            (dict[Union[int, str], int], {1: 1}, "1: .*int.*str"),
+            (Price, Price(1), "cents: .*twice"),
+            (tuple[Union[str, date], Price], (date(2030, 1, 2), Price(1)), "1.cents: .*twice"),
             (dict, {1: "a", "1": "b"}, ".*2 items"),
         ):
             with self.subTest(value):
                 self.assertRaisesRegex(ValueError, f"^{says}", Schema(annotation).write, value)
 
-    def test_payloads_outputs_and_steps_are_compared(self):
-        book, refund = define_job("q", "book", input=Booking, output=Booking), Booking(Refund(5))
+    def test_a_stamp_is_no_second_conversion_whenever_the_clock_ticks(self):
+        for readings in itertools.combinations_with_replacement(range(4), 4):
+            Stamped.clock = iter(readings)
+            self.assertEqual(json.loads(Schema(Stamped).write(Stamped())), {"at": readings[0]})
+
+    def test_a_salted_hash_is_no_stamp(self):
+        Stamped.clock = (f"{salt:060}" for salt in itertools.count())
+        self.assertRaisesRegex(ValueError, "^at: .*twice", Schema(Stamped).write, Stamped())
+
+    def test_only_a_publish_refuses_a_loss(self):
         with FakeAgent():
-            self.assertRaisesRegex(FairleadError, "invalid_payload.*action", book.publish, refund)
-        self.assertRaisesRegex(FairleadError, "invalid_output.*action", book.handle(lambda *_: refund), message(Booking(Charge(5)), kind="book"))
-        self.assertRaisesRegex(ValueError, "step 's'.*action", message().step, "s", lambda: refund, type=Booking)
+            self.assertRaisesRegex(FairleadError, "invalid_payload.*action", define_job("q", "k", input=Booking).publish, Booking(Refund(5)))
+
+    def test_finished_work_is_stored_and_its_change_is_logged(self):
+        for annotation, value, stored, says in (
+            (Booking, Booking(Refund(5)), {"action": {"amount": 5}}, "action: .*Refund.*Charge"),
+            (Price, Price(1), {"cents": 100}, "cents: "),
+            (list[Union[date, str]], [date(2030, 1, 2)], ["2030-01-02"], "0: .*date.*str"),
+            (list[Optional[float]], [float("nan")], [None], "0: .*float.*None"),
+        ):
+            steps, job = {}, message("1", kind="k")
+            with self.subTest(value), self.assertLogs("fairlead_client", "WARNING") as logs:
+                define_job("q", "k", input=int, output=annotation).handle(lambda *_, value=value: value)(job)
+                message(steps=steps).step("s", lambda value=value: value, type=annotation)
+                self.assertEqual((job.output, steps), (stored, {"s": stored}))
+                self.assertRegex("\n".join(logs.output), f"^.*output.*{says}.*\n.*step 's'.*{says}.*$")
+
+    def test_a_value_that_cannot_be_compared_is_stored(self):
+        self.assertEqual(Schema(Union[Decimal, str]).write(Decimal("sNaN")), '"sNaN"')
+        self.assertEqual(Schema(Decimal).write(Decimal("sNaN")), '"sNaN"')
 
     def test_harmless_changes_are_allowed(self):
         for annotation, value, arrives in (
@@ -198,6 +230,15 @@ class TestSchemas(unittest.TestCase):
             (set[int], [2, 1, 2], {1, 2}),
             (dict[str, Optional[UUID]], {1: str(UUID(int=1))}, {"1": UUID(int=1)}),
             (Decimal, 0.1, Decimal("0.1")),
+            (set[Union[str, date]], {date(2030, 1, 2)}, {"2030-01-02"}),
+            (Union[date, str], "2030-01-02", "2030-01-02"),
+            (Union[Tone, str], Tone.DRY, "dry"),
+            (Union[Decimal, float], 0.1, 0.1),
+            (Union[date, datetime, str], datetime(2030, 1, 2), "2030-01-02T00:00:00"),
+            (Union[dict, Charge], Charge(5), {"amount": 5}),
+            (list[Optional[float]], [float("nan")], [None]),
+            (list[float], [2**53 + 1], [2.0**53]),
+            (dict[Union[int, str], int], {1: 1}, {"1": 1}),
             (Any, {1: [date(2030, 1, 2), float("nan"), Charge(5)]}, {"1": ["2030-01-02", None, {"amount": 5}]}),
         ):
             schema = Schema(annotation)
