@@ -43,6 +43,7 @@ type entry struct {
 	renewedAt     instant // when the job was delivered or last extended
 	lease         time.Duration
 	deadline      instant
+	signalledAt   time.Time // when the newest signal that the app has read was stored; zero if there is none
 
 	settler    waiter   // the settlement that waits for the leader's reply
 	duplicates []waiter // further settlements that arrived during that wait

@@ -186,8 +186,8 @@ func (b *Book) nackLocked(w waiter, e *entry, s *Settlement, now instant) {
 	switch {
 	case e.revoked == api.RevokedTimeout:
 		ret = e.timeoutReturn(s.cost)
-	case isInKindGrace(e.m, s):
-		ret.result, ret.settlement = Snoozed, putOff(e.m, s)
+	case isInKindGrace(e, s):
+		ret.result, ret.settlement = Snoozed, putOff(e, s)
 	case s.result == api.Reject:
 		ret.result, ret.failed = Rejected, s.cause == api.CauseError
 	case s.result == api.Snooze:

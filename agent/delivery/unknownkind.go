@@ -39,17 +39,30 @@ func reportsUnknownKind(reason, kind string) bool {
 	return noHandler.MatchString(reason)
 }
 
-// dueFor returns the time since the job first became due.
-func dueFor(m *broker.Message) time.Duration { return time.Since(m.EnqueuedAt) - m.Delay }
+// NoteSignal records that the app has read a signal of the delivery m, which was stored at the given time. That starts
+// the job's unknown_kind_grace again, because a signal can come long after its job. Other agents' deliveries are ignored.
+func (b *Book) NoteSignal(m *broker.Message, stored time.Time) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if e := b.byMessage[jobKey{m.Queue, m.Seq}]; e != nil && e.m == m && stored.After(e.signalledAt) {
+		e.signalledAt = stored
+	}
+}
+
+// graceUsed returns the time since the job first became due, or since its newest signal.
+func (e *entry) graceUsed() time.Duration {
+	return min(time.Since(e.m.EnqueuedAt)-e.m.Delay, time.Since(e.signalledAt))
+}
 
 // mayBePutOff reports whether s has a result that the grace can replace. Celery's worker sends a snooze.
 func (s *Settlement) mayBePutOff() bool {
 	return s.result == api.Nack || s.result == api.Reject || s.result == api.Snooze && s.pause == 0 && !s.wholeKey
 }
 
-// isInKindGrace reports whether the settlement s of the job m is covered by the queue's unknown_kind_grace.
-func isInKindGrace(m *broker.Message, s *Settlement) bool {
-	if m.UnknownKindGrace == 0 || dueFor(m) >= m.UnknownKindGrace || !s.mayBePutOff() {
+// isInKindGrace reports whether the settlement s of the delivery e is covered by the queue's unknown_kind_grace.
+func isInKindGrace(e *entry, s *Settlement) bool {
+	m := e.m
+	if m.UnknownKindGrace == 0 || e.graceUsed() >= m.UnknownKindGrace || !s.mayBePutOff() {
 		return false
 	}
 	if s.cause == "" {
@@ -58,9 +71,10 @@ func isInKindGrace(m *broker.Message, s *Settlement) bool {
 	return s.cause == api.CauseInvalidPayload || s.cause == api.CauseUnknownKind && m.Kind != ""
 }
 
-// putOff returns the snooze that replaces such a settlement. No handler has run, so it costs nothing.
-func putOff(m *broker.Message, s *Settlement) queue.Settlement {
-	delay := min(max(dueFor(m)/10, minPutOff), maxPutOff)
+// putOff returns the snooze that replaces such a settlement. The job pays for the run that gets past this point,
+// so this one costs nothing.
+func putOff(e *entry, s *Settlement) queue.Settlement {
+	delay := min(max(e.graceUsed()/10, minPutOff), maxPutOff)
 	if s.result == api.Snooze {
 		delay = s.delay
 	}

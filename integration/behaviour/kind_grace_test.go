@@ -2,6 +2,7 @@ package behaviour
 
 import (
 	"context"
+	"net/http"
 	"testing"
 	"time"
 
@@ -83,5 +84,28 @@ func TestUnknownKindsLeaveTheRateToOtherJobs(t *testing.T) {
 		}}.Run)
 		time.Sleep(12 * time.Second)
 		harness.Equal(t, "the other jobs that have run", p.acks.Load(), 10)
+	})
+}
+
+// A signal often comes long after its job became due.
+func TestTheGraceForASignalBeginsWithTheSignal(t *testing.T) {
+	harness.Virtually(t, func(t *testing.T) {
+		a := harness.StartTracked(t, "fair_share: true, steps: true, unknown_kind_grace: 1m, retry: {max_attempts: 1}").Member
+		a.SettleOne(startWithStep(a, "x"), api.Settlement{Result: api.Snooze, Delay: "10m"})
+		time.Sleep(10 * time.Minute)
+		wantPost(a, "/v1/queues/q/signals/approval?key=acme&id=x", `"maybe"`, http.StatusCreated)
+		for sent, runs := time.Now(), 0; time.Since(sent) < time.Minute; runs++ {
+			d := a.App("q").Hold(1)[0]
+			if d.Attempt != 1 || runs > 30 {
+				t.Fatalf("run %d is attempt %d", runs, d.Attempt)
+			}
+			if runs%2 == 0 { // clients learn of a signal in either way
+				a.Steps(d)
+			} else {
+				wantPost(a, "/v1/messages/"+d.Token+"/signals/approval/wait?timeout=1h", "", http.StatusOK, "maybe")
+			}
+			a.SettleOne(d, api.Settlement{Result: api.Reject, Cause: api.CauseInvalidPayload, Reason: "no such answer"})
+		}
+		harness.Equal(t, "the error", a.AwaitDead("q", 1)[0].LastError, "no such answer")
 	})
 }

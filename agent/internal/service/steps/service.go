@@ -113,6 +113,7 @@ func (svc *Service) Steps(ctx context.Context, m *broker.Message) ([]api.Step, e
 	if err != nil {
 		return nil, storeError(m.Queue, err)
 	}
+	svc.noteSignals(m, steps...)
 	// An earlier run may have ended between storing a step and correcting its cost.
 	err = svc.correctCosts(ctx, m, steps...)
 	return slices.DeleteFunc(steps, isDeadline), err

@@ -61,7 +61,7 @@ func (svc *Service) WaitFor(ctx context.Context, m *broker.Message, name string,
 	}
 	expiry := outcomeOf(name, timedOut)
 	if outcome, err := r.get(ctx, expiry); outcome != nil || err != nil {
-		return decided(outcome, err)
+		return svc.decided(m, outcome, err)
 	}
 	deadline, _, err := svc.put(ctx, m, r, deadlineOf(name, timeout))
 	if err != nil {
@@ -69,10 +69,10 @@ func (svc *Service) WaitFor(ctx context.Context, m *broker.Message, name string,
 	}
 	if !deadline.Until.After(time.Now()) {
 		outcome, _, err := svc.put(ctx, m, r, expiry)
-		return decided(&outcome, err)
+		return svc.decided(m, &outcome, err)
 	}
 	if outcome, err := r.get(ctx, expiry); outcome != nil || err != nil {
-		return decided(outcome, err)
+		return svc.decided(m, outcome, err)
 	}
 	answer, err := svc.askLeader(ctx, m.Queue, leader.StepRequest{})
 	switch {
@@ -84,14 +84,24 @@ func (svc *Service) WaitFor(ctx context.Context, m *broker.Message, name string,
 	return &api.SignalWait{Until: deadline.Until}, nil
 }
 
-func decided(outcome *api.Step, err error) (*api.SignalWait, error) {
+func (svc *Service) decided(m *broker.Message, outcome *api.Step, err error) (*api.SignalWait, error) {
 	switch {
 	case err != nil:
 		return nil, err
 	case string(outcome.Value) == timedOut:
 		return &api.SignalWait{TimedOut: true}, nil
 	}
+	svc.noteSignals(m, *outcome)
 	return &api.SignalWait{Value: outcome.Value}, nil
+}
+
+// noteSignals tells the delivery m of the signals among the records that its app is about to get.
+func (svc *Service) noteSignals(m *broker.Message, records ...api.Step) {
+	for _, record := range records {
+		if record.Signal && string(record.Value) != timedOut { // a deadline has that value too
+			svc.node.Book.NoteSignal(m, record.At)
+		}
+	}
 }
 
 // Signal stores a signal for the unfinished job that "to" names, and wakes the job if it waits for that signal. The queue
