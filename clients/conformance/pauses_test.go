@@ -84,18 +84,18 @@ func (s *scene) expectLongDelays(days int) {
 	s.Helper()
 	for _, c := range []struct {
 		data    string
-		snoozes int
+		snoozed bool
 		paused  api.PauseReason
 	}{
-		{`{"steps":[{"name":"nap","sleep_ms":` + tenYearsMS + `}]}`, 1, api.PauseSleep},
-		{`{"fail":"snooze","after_ms":` + tenYearsMS + `}`, 1, ""},
-		{`{"fail":"later","after_ms":` + tenYearsMS + `}`, 0, ""},
+		{`{"steps":[{"name":"nap","sleep_ms":` + tenYearsMS + `}]}`, true, api.PauseSleep},
+		{`{"fail":"snooze","after_ms":` + tenYearsMS + `}`, true, ""},
+		{`{"fail":"later","after_ms":` + tenYearsMS + `}`, false, ""},
 	} {
-		published, err := s.app.Publish(s.Context(), s.queue, client.Message{Data: []byte(c.data), Key: fmt.Sprint(c.snoozes, c.paused)})
+		published, err := s.app.Publish(s.Context(), s.queue, client.Message{Data: []byte(c.data), Key: fmt.Sprint(c.snoozed, c.paused)})
 		if err != nil {
 			s.Fatal(err)
 		}
-		if job := s.asleep(published.Seq); daysUntil(job.NextAt) != days || job.Snoozes != c.snoozes || job.Paused != c.paused {
+		if job := s.asleep(published.Seq); daysUntil(job.NextAt) != days || (job.SnoozeReason != "") != c.snoozed || job.Paused != c.paused {
 			s.Errorf("%s: want the job put off by %d days: %+v", c.data, days, job)
 		}
 	}
