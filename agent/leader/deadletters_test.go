@@ -7,7 +7,7 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// fullDeadLetterWorld is a World that refuses all dead letters while err is set.
+// fullDeadLetterWorld is a World that refuses all dead letters while err is set. It is slow to refuse that of job 1.
 type fullDeadLetterWorld struct {
 	World
 	err error
@@ -15,7 +15,11 @@ type fullDeadLetterWorld struct {
 
 func (w *fullDeadLetterWorld) DeadLetter(m *queue.Message, given journal.Returned, done func(error)) {
 	if err := w.err; err != nil {
-		w.After(ms, func() { done(err) })
+		delay := ms
+		if m.Seq == 1 {
+			delay = sec
+		}
+		w.After(delay, func() { done(err) })
 		return
 	}
 	w.World.DeadLetter(m, given, done)
@@ -31,7 +35,7 @@ func TestAnErasureDropsOnlyItsOwnDeadLettersThatLackRoom(t *testing.T) {
 		s.store(1, "p0.k2")
 		const erased, other = 1, 2
 		a.member.Settle(s.hold(a, 2, queue.Reject), func([]queue.Status) {})
-		s.run(sec)
+		s.run(2 * sec)
 
 		s.check.all[0].dead = true // the simulation would otherwise miss its dead letter
 		var answer *Answer
