@@ -45,6 +45,7 @@ type entry struct {
 	lease         time.Duration
 	deadline      instant
 	followUps     storage.FollowUps
+	signalledAt   time.Time // when the newest signal that the app has read was stored; zero if there is none
 
 	settler    waiter   // the settlement that waits for the leader's reply
 	duplicates []waiter // further settlements that arrived during that wait
