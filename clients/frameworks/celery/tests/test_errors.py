@@ -46,6 +46,7 @@ class Errors(World):
             ({"fairlead_tenant": lambda *_: {"a": 1}}, {}, TypeError, "callable returned for add.*use a key"),
             ({"fairlead_tenant": lambda name, args, kwargs: kwargs["account"]}, {}, KeyError, "account"),
             ({"result_backend": "rpc://"}, {}, ImproperlyConfigured, "rpc://.*set result_backend"),
+            ({"result_backend": f"fairlead://{self.socket}"}, {}, ImproperlyConfigured, "result_backend.*CELERY_RESULT_BACKEND.*Redis or a database"),
         ]:
             with self.subTest(text), self.assertRaisesRegex(error, text):
                 shop.make(self.config(**settings)).send_task("add", [1, 2], **options)
@@ -60,6 +61,11 @@ class Errors(World):
             self.assertEqual(worker.wait(), 1)
             self.assertIn(text, worker.said())
             self.assertNotIn("Traceback", worker.said())
+
+    def test_a_worker_names_a_result_backend_that_copies_the_broker(self):
+        worker = self.celery("worker", "-P", "solo", "--without-mingle", result_backend="fairlead://")
+        self.assertEqual(worker.wait(), 1)
+        self.assertIn("result_backend is fairlead://, but Fairlead stores no Celery results", worker.said())
 
     def test_a_worker_waits_for_its_agent(self):
         result = self.send("early", "waits")

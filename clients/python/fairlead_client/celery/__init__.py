@@ -13,6 +13,7 @@ whose ``attempt`` settles that job when the task ends. Events and remote control
 from typing import Any
 
 from celery import current_app, signals
+from celery.app.backends import BACKEND_ALIASES
 from celery.worker.consumer import Gossip, Mingle
 from kombu.transport import TRANSPORT_ALIASES
 
@@ -27,6 +28,7 @@ def _add_step(sender: Any, **_: Any) -> None:
 
 
 TRANSPORT_ALIASES["fairlead"] = f"{__name__}:Transport"
+BACKEND_ALIASES["fairlead"] = f"{__name__}.options:refuse_as_backend"
 for _step in (Gossip, Mingle):  # by which a new worker learns what is revoked
     _step.compatible_transports.add(Transport.driver_type)
 signals.worker_init.connect(_add_step)

@@ -6,7 +6,7 @@ from __future__ import annotations
 
 import json
 from contextlib import suppress
-from typing import Any
+from typing import Any, NoReturn
 from urllib.parse import unquote
 
 from celery.backends.rpc import RPCBackend
@@ -86,3 +86,11 @@ def check_backend(app: Any) -> None:
     """Refuse the result backend that needs a queue for each client."""
     if isinstance(app.backend, RPCBackend):
         raise ImproperlyConfigured("the result backend rpc:// does not work on Fairlead: set result_backend to Redis or a database")
+
+
+def refuse_as_backend(**_: Any) -> NoReturn:
+    """Stand in for the result backend ``fairlead://``, which an app gets if it copies its broker's URL."""
+    raise ImproperlyConfigured(
+        "result_backend is fairlead://, but Fairlead stores no Celery results: "
+        "set result_backend (CELERY_RESULT_BACKEND in Django's settings) to Redis or a database, and not to the broker's URL"
+    )
