@@ -42,6 +42,7 @@ var specialSuites = []suite{
 	{"concurrency+after", "minitest activejob activerecord sqlite3", true, ""},
 	{"command", "minitest activejob bundler", true, ""},
 	{"solid_queue", "minitest railties activejob", true, ""},
+	{"sidekiq", "minitest activejob", true, ""},
 	{"move", "minitest activejob activerecord sqlite3 delayed_job_active_record", true, ""},
 	{"solid_queue_move", "minitest railties activejob activerecord sqlite3", true, "7.2"},
 	{"upgrade", "minitest activejob activerecord", true, ""},

@@ -172,6 +172,38 @@ class RailsTest < Minitest::Test
     assert_match(/WARN .*config.good_job.cron \(digest\)/, output)
   end
 
+  def test_mail_has_the_kind_of_its_action_only_with_the_option
+    runner(<<~RUBY)
+      class OwnDeliveryJob < ActionMailer::MailDeliveryJob; end
+      NoteMailer.note.deliver_later
+      Fairlead.configure { |c| c.mailer_kinds = true }
+      NoteMailer.note.deliver_later
+      NoteMailer.delivery_job = OwnDeliveryJob
+      NoteMailer.with(to: "ada").note.deliver_later
+      ProbeJob.set(queue: "post").perform_later("NoteMailer", "note")
+    RUBY
+
+    assert_equal %w[ActionMailer::MailDeliveryJob NoteMailer#note NoteMailer#note ProbeJob], @agent.client.jobs("post").map(&:kind)
+    assert_match(/mailer_kinds is "yes"/, assert_raises(ArgumentError) { Fairlead.configure { |c| c.mailer_kinds = "yes" } }.message)
+  end
+
+  # Since Rails 7.1, MailDeliveryJob itself finds its queue from the first argument.
+  def test_a_subclass_of_the_mail_job_gets_a_warning_only_if_its_mailers_do_not_decide_its_queue
+    add_files("app/jobs/own_delivery_job.rb" => <<~OWN, "app/jobs/routed_delivery_job.rb" => <<~ROUTED)
+      class OwnDeliveryJob < ActionMailer::MailDeliveryJob
+        queue_as { arguments.first.constantize.deliver_later_queue_name && "post" }
+      end
+    OWN
+      class RoutedDeliveryJob < ActionMailer::MailDeliveryJob
+        queue_as { arguments.last[:params][:queue] }
+      end
+    ROUTED
+    output = start("--check").finish
+
+    assert_equal %w[RoutedDeliveryJob], output.scan(/WARN .*the queue of (\w+) depends/).flatten
+    assert_includes output, "the agent has the queues default, mailers, post, reports.eu"
+  end
+
   def test_jobs_are_enqueued_after_the_commit
     output = runner("#{APP}/script/transactions.rb")
 

@@ -18,11 +18,12 @@ module Fairlead
       end
     end
 
-    attr_reader :socket, :logger, :fair_share, :event_fair_share, :plan, :priority, :queue_names
+    attr_reader :socket, :logger, :fair_share, :event_fair_share, :plan, :priority, :queue_names, :mailer_kinds
 
     def initialize
       @logger = StandardErrorLog
       @queue_names = {}
+      @mailer_kinds = false
     end
 
     # The agent's address: unix:///path, or a path. It wins over FAIRLEAD_SOCKET.
@@ -60,6 +61,13 @@ module Fairlead
     # Active Job: the agent's queue for each of the app's queue names, as a hash or a callable.
     def queue_names=(names)
       @queue_names = names.is_a?(Hash) ? names.transform_keys(&:to_s) : checked("queue_names", names, '{ "mailers" => "default" }') || {}
+    end
+
+    # Active Job: if true, the kind of a job that delivers mail is "Mailer#action" instead of the job's class.
+    def mailer_kinds=(wanted)
+      raise ArgumentError, "mailer_kinds is #{wanted.inspect}: use true or false" unless [true, false].include?(wanted)
+
+      @mailer_kinds = wanted
     end
 
     private

@@ -7,6 +7,8 @@ require_relative "database"
 require_relative "foreign_settings"
 require_relative "inventory"
 require_relative "recurring"
+require_relative "sidekiq_schedules"
+require_relative "sidekiq_workers"
 require_relative "solid_queue_settings"
 require_relative "solid_queue_workers"
 
@@ -39,7 +41,7 @@ module Fairlead
         load_app
         served = @options[:capsule] ? {} : queues
         load_for_checks
-        check_foreign_settings
+        check_foreign_settings(served.keys)
         @waiting = !@check_only # a signal may end the wait for the agent, and that is no failure
         probe = AgentProbe.new(wait: @waiting)
         serve(with_recurring(without_unneeded(served, probe), probe))
@@ -110,15 +112,21 @@ module Fairlead
         Rails.application.eager_load! if defined?(Rails.application) && Rails.application
       end
 
-      def check_foreign_settings
+      def check_foreign_settings(served)
         warnings = ForeignSettings.new(Inventory.on_fairlead).warnings
         if Inventory.app_on_fairlead?
           workers = SolidQueueWorkers.new(capsule: @options.key?(:capsule), queues: @queues.any?, concurrency: @concurrency_given)
-          warnings += SolidQueueSettings.warnings + workers.warnings
+          warnings += SolidQueueSettings.warnings + workers.warnings + sidekiq_warnings(served)
         end
         warnings.each { |text| Fairlead.logger.warn(text) }
       rescue StandardError, ScriptError => e # this reads the insides of other gems, which may change
         Fairlead.logger.warn("the settings of other backends are not checked: #{e.message}")
+      end
+
+      def sidekiq_warnings(served)
+        capsule = @options.key?(:capsule)
+        defaults = { served: (served unless capsule || @queues.any?), concurrency: (@options[:concurrency] unless @concurrency_given) }
+        SidekiqWorkers.new(capsule:, **defaults).warnings | SidekiqSchedules.warnings # both can fail to read the same file
       end
 
       def skip_recurring?

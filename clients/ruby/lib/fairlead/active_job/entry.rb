@@ -1,6 +1,7 @@
 # frozen_string_literal: true
 
 require_relative "lock"
+require_relative "mail"
 require_relative "tenant"
 
 module Fairlead
@@ -35,7 +36,7 @@ module Fairlead
         job.provider_job_id = @data["provider_job_id"] = identity[:id]
         @message = {
           data: JSON.generate(data, max_nesting: false), content_type: "application/json", **retry_mark(job, timestamp),
-          **identity, kind: Failure.cut(job.class.name.to_s, MAX_KIND), at: timestamp, **tenant.to_h.slice(:key, :weight, :plan)
+          **identity, kind: Failure.cut(kind_of(job), MAX_KIND), at: timestamp, **tenant.to_h.slice(:key, :weight, :plan)
         }
       end
 
@@ -69,6 +70,8 @@ module Fairlead
       def identity_of(job, timestamp)
         { id: job.job_id, dedup: :none, **Lock.options(job, queue, delayed: timestamp.to_f > Time.now.to_f) }
       end
+
+      def kind_of(job) = (Mail.kind(job.class, data["arguments"]) if Fairlead.configuration.mailer_kinds) || job.class.name.to_s
 
       def retry_mark(job, timestamp) = timestamp && Execution.current&.runs?(job) ? { headers: RETRY_HEADERS } : {}
 

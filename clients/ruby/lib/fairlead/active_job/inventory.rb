@@ -1,5 +1,7 @@
 # frozen_string_literal: true
 
+require_relative "mail"
+
 module Fairlead
   module ActiveJob
     # Finds the queues of the app's loaded job classes and mailers.
@@ -37,17 +39,25 @@ module Fairlead
         end
 
         def uses_of(job_class)
-          return mailer_uses(job_class) if job_class.name.match?(/\AActionMailer::.*DeliveryJob\z/)
-
-          [[job_class.new.queue_name.to_s, job_class.name]]
+          Mail.built_in?(job_class) ? mailer_uses(job_class) : own_uses(job_class)
         rescue StandardError
           Fairlead.logger.warn("the queue of #{job_class} depends on its arguments: make sure that a worker serves it, with --queue")
           []
         end
 
+        # A subclass of Action Mailer's job may need a mailer and an action to find its queue.
+        def own_uses(job_class)
+          [[job_class.new.queue_name.to_s, job_class.name]]
+        rescue StandardError
+          raise unless Mail.delivery?(job_class)
+
+          Mail.mailers.flat_map do |mailer|
+            mailer.action_methods.map { |action| [job_class.new(mailer.name, action, "deliver_now", { args: [] }).queue_name.to_s, mailer.name] }
+          end
+        end
+
         def mailer_uses(job_class)
-          mailers = ::ActionMailer::Base.descendants.select { |mailer| mailer.name && mailer.action_methods.any? }
-          mailers.map { |mailer| [job_class.queue_name_from_part(mailer.deliver_later_queue_name).to_s, mailer.name] }
+          Mail.mailers.map { |mailer| [job_class.queue_name_from_part(mailer.deliver_later_queue_name).to_s, mailer.name] }
         end
       end
     end
