@@ -135,6 +135,9 @@ func encodeJobQuery(q api.JobQuery) string {
 	if q.Payload {
 		query.Set("payload", "true")
 	}
+	if q.Retries {
+		query.Set("retries", "true")
+	}
 	return query.Encode()
 }
 

@@ -559,6 +559,7 @@ paths:
         - {$ref: "#/components/parameters/OfKey"}
         - {$ref: "#/components/parameters/OfState"}
         - {$ref: "#/components/parameters/OfKind"}
+        - {name: retries, in: query, description: "only a framework's retries", schema: {type: boolean, default: false}}
         - {$ref: "#/components/parameters/ListMax"}
         - {$ref: "#/components/parameters/After"}
         - {$ref: "#/components/parameters/JobWait"}
@@ -1641,6 +1642,7 @@ components:
         work: {$ref: "#/components/schemas/Work"}
         delivered_per_second: {type: number}
         tenants: {type: array, description: "those with the most waiting, and those that got the most", items: {$ref: "#/components/schemas/TenantOverview"}}
+        unlisted_time_shares: {type: object, additionalProperties: {type: number}, description: "by key: the shares of recent worker time of the busiest tenants that are not listed"}
         tenants_active: {type: integer, format: int64}
         rest: {$ref: "#/components/schemas/TenantsOverview"}
         quiet: {$ref: "#/components/schemas/TenantsOverview"}
@@ -1664,6 +1666,7 @@ components:
         in_flight: {type: integer, format: int64}
         delayed: {type: integer, format: int64}
         retrying: {type: integer, format: int64, description: the part of delayed that backs off or is snoozed}
+        delayed_retries: {type: integer, format: int64, description: "the part of delayed that is a framework's retries; absent if the queue has over 100,000 delayed jobs"}
         oldest_age_seconds: {type: number}
         delivered_per_second: {type: number}
     TenantOverview:
@@ -1675,6 +1678,7 @@ components:
         outsized: {type: boolean, description: "it has far more waiting, but gets less than its fair share: it counts as neither noisy nor quiet"}
         cost_left: {type: integer, format: int64, description: "what is left of its plan's cost_rate; below zero, a debt"}
         retrying: {type: integer, format: int64}
+        delayed_retries: {type: integer, format: int64, description: "its delayed jobs that are a framework's retries"}
         plan: {type: string}
         work: {$ref: "#/components/schemas/Work"}
         paused: {type: boolean}
@@ -1990,6 +1994,9 @@ components:
         next_at: {type: string, format: date-time, description: "delayed, retrying: when it may start"}
         ended_at: {type: string, format: date-time}
         reason: {type: string, description: "dead: why it was given up"}
+        retry: {type: boolean, description: "a framework's retry: it is or was delayed, with the header x-fairlead-retry"}
+        retry_of: {type: integer, format: int64, description: "until a retry starts: the sequence of the job that it repeats, if the history has that job. A list has it for its first 100 such retries"}
+        retry_error: {type: string, description: the error of that job}
         ahead: {type: integer, format: int64, maximum: 1000, description: "waiting: its tenant's jobs before it in its level; 1000 means that many or more"}
         place: {type: integer, format: int64, minimum: 0, description: "waiting: an estimate of how many waiting jobs, of any tenant, start before it. It can rise. Only in a lookup by sequence or id, and absent during a pause, behind a lock or isolation, and while no worker serves the queue"}
         expected_at: {type: string, format: date-time, description: "waiting: an estimate of when it starts. Absent without place, and until the leader has seen 20 jobs end"}
@@ -2368,6 +2375,7 @@ components:
         handle: {type: string}
         at: {type: string, format: date-time, description: when it enters its queue}
         due: {type: boolean, description: "that time has come: it waits for room"}
+        retry: {type: boolean, description: "a framework's retry"}
         priority: {type: integer, format: int64}
         key: {type: string}
         id: {type: string}

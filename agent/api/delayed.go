@@ -15,6 +15,7 @@ type Delayed struct {
 	Kind        string     `json:"kind,omitempty"`
 	Lock        string     `json:"lock,omitempty"`
 	LockLimit   int        `json:"lock_limit,omitempty"` // 0 unless it is above the default of 1
+	Retry       bool       `json:"retry,omitempty"`      // as in [Job]
 	Bytes       int        `json:"bytes"`                // the size of the payload as stored
 	PublishedAt time.Time  `json:"published_at"`
 	ExpiresAt   *time.Time `json:"expires_at,omitempty"`

@@ -69,6 +69,13 @@ type Job struct {
 	NextAt     time.Time `json:"next_at,omitzero"`  // when a delayed or retrying job may start
 	EndedAt    time.Time `json:"ended_at,omitzero"` // set once the job has ended
 	Reason     string    `json:"reason,omitempty"`  // for a dead job, the reason, as in a [DeadLetter]
+	// Retry is true for a framework's retry: a job that is or was delayed, and has the header [RetryHeader]. Its
+	// attempts count from 0 again.
+	Retry bool `json:"retry,omitempty"`
+	// RetryOf is the sequence of the job that a retry repeats, and RetryError is that job's error. They are set until the
+	// retry starts, if the queue's history has that job. A list has them only for its first 100 such retries.
+	RetryOf    uint64 `json:"retry_of,omitempty"`
+	RetryError string `json:"retry_error,omitempty"`
 	// SnoozeReason is the reason that the app gave for snoozing the job. It is cleared when the job starts again, and
 	// may be lost in a change of leader.
 	SnoozeReason string `json:"snooze_reason,omitempty"`
@@ -135,7 +142,7 @@ type JobAttempt struct {
 type JobList struct {
 	Jobs []Job  `json:"jobs"`
 	Next string `json:"next,omitempty"` // pass it as After to get the next page; "" on the last page
-	Note string `json:"note,omitempty"` // a human-readable reason why ended jobs may be missing
+	Note string `json:"note,omitempty"` // a human-readable reason why ended jobs or their errors may be missing
 }
 
 // JobQuery holds the parameters of GET /v1/queues/{queue}/jobs. The zero value asks for the first page of all jobs.
@@ -148,6 +155,7 @@ type JobQuery struct {
 	After   string        // the Next value of the previous page
 	Wait    time.Duration // with ID, wait up to this long for the jobs to end; at most 5 minutes
 	Payload bool          // include the payloads of the jobs that still have one
+	Retries bool          // only a framework's retries; see [Job.Retry]
 }
 
 // JobWait is a request to wait for a job to end. It is one line of the body of POST /v1/queues/{queue}/jobs/wait. It

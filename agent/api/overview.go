@@ -44,6 +44,9 @@ type QueueOverview struct {
 	Kinds      []KindStat `json:"kinds,omitempty"`
 	KindsTotal int        `json:"kinds_total,omitempty"`
 	Culprit    *Culprit   `json:"culprit,omitempty"` // nil if no single kind stands out
+	// UnlistedTimeShares has the shares of recent worker time of the busiest tenants that Tenants lacks, by key. A
+	// tenant's share outlasts its jobs; see [Work].
+	UnlistedTimeShares map[string]float64 `json:"unlisted_time_shares,omitempty"`
 }
 
 // Work summarizes the worker time, cost and failures of recent jobs, for a queue or for some of its tenants. An
@@ -76,6 +79,9 @@ type Moment struct {
 type LevelOverview struct {
 	LevelStat
 	DeliveredPerSecond float64 `json:"delivered_per_second"`
+	// DelayedRetries is how many of the Delayed jobs are a framework's retries. Retrying does not include them. It can
+	// be a few seconds old, and is 0 if the queue has over 100,000 delayed jobs.
+	DelayedRetries uint64 `json:"delayed_retries,omitempty"`
 }
 
 // TenantOverview holds the figures of one tenant in a [QueueOverview].
@@ -97,7 +103,8 @@ type TenantOverview struct {
 	WaitedSeconds    float64 `json:"waited_seconds"`
 	LongestSeconds   float64 `json:"longest_wait_seconds"`
 	OldestAgeSeconds float64 `json:"oldest_age_seconds"`
-	Retrying         uint64  `json:"retrying,omitempty"` // the number of jobs that are backing off or snoozed
+	Retrying         uint64  `json:"retrying,omitempty"`        // the number of jobs that are backing off or snoozed
+	DelayedRetries   uint64  `json:"delayed_retries,omitempty"` // as in [LevelOverview]
 	Plan             string  `json:"plan,omitempty"`
 	Work             Work    `json:"work,omitzero"`
 	CostLeft         *int64  `json:"cost_left,omitempty"` // as in [KeyStat]

@@ -59,7 +59,7 @@ func (h *handler) serveTenant(w http.ResponseWriter, r *http.Request) {
 }
 
 // serveJobs handles /jobs?queue=. It responds with one job if the "seq" parameter is given. Otherwise it responds with
-// a page of jobs, filtered by the parameters "id", "key", "kind", "state" and "after".
+// a page of jobs, filtered by the parameters "id", "key", "kind", "state", "retries" and "after".
 //
 // Only a signed-in visitor gets a job's errors. Output and progress are as sensitive as its payload, so only an
 // operator gets them, and only in a lookup by "seq".
@@ -105,6 +105,7 @@ func (h *handler) findJobs(ctx context.Context, query url.Values) (*api.JobList,
 		return h.findOne(ctx, queue, query.Get("seq"))
 	}
 	q := api.JobQuery{ID: query.Get("id"), Kind: query.Get("kind"), State: api.JobState(query.Get("state")), After: query.Get("after"), Max: jobsPerPage}
+	q.Retries = query.Get("retries") == "true"
 	if q.State != "" && !q.State.Valid() {
 		return nil, badRequest("state=%.64q is not a job state: use one of %v", q.State, api.JobStates())
 	}

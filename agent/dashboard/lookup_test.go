@@ -25,7 +25,9 @@ func (fakeJobs) Job(_ context.Context, _ string, seq uint64, _ time.Duration) (*
 	if seq != 17 {
 		return nil, &api.Error{Code: api.CodeUnknownJob, Message: "set history"}
 	}
-	return &api.Job{Seq: seq, ID: "order-17", Output: []byte(`"secret"`), Progress: []byte(`"secret"`), Attempts: []api.JobAttempt{{Error: "secret"}}}, nil
+	return &api.Job{
+		Seq: seq, ID: "order-17", Output: []byte(`"secret"`), Progress: []byte(`"secret"`), Attempts: []api.JobAttempt{{Error: "secret"}}, RetryError: "secret",
+	}, nil
 }
 
 func (f fakeJobs) Jobs(ctx context.Context, queue string, _ api.JobQuery) (*api.JobList, error) {
@@ -42,8 +44,8 @@ func TestJobLookups(t *testing.T) {
 		query, says     string
 		status, secrets int
 	}{
-		{operator, "queue=orders&seq=17", "order-17", 200, 3},
-		{operator, "queue=orders&id=order-17", "order-17", 200, 1},
+		{operator, "queue=orders&seq=17", "order-17", 200, 4},
+		{operator, "queue=orders&id=order-17", "order-17", 200, 2},
 		{viewer, "queue=orders&seq=17", hiddenError, 200, 0},
 		{viewer, "queue=orders&seq=17", `"withheld":true`, 200, 0},
 		{viewer, "queue=orders&id=order-17", "order-17", 200, 0},

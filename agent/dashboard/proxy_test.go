@@ -67,9 +67,9 @@ func TestRolesBehindAProxy(t *testing.T) {
 		shown   [5]int // the number of private values at each path
 		status  int    // of an action
 	}{
-		"operator":     {namedUser("olga"), [5]int{2, 3, 2, 2, 2}, 200},
-		"viewer":       {namedUser("vera"), [5]int{1, 1, 1}, 403},
-		"another case": {namedUser("Olga"), [5]int{1, 1, 1}, 403},
+		"operator":     {namedUser("olga"), [5]int{2, 4, 2, 2, 2}, 200},
+		"viewer":       {namedUser("vera"), [5]int{1, 2, 1}, 403},
+		"another case": {namedUser("Olga"), [5]int{1, 2, 1}, 403},
 		"no name":      {namedUser(""), [5]int{}, 403},
 		"two names":    {namedUser("olga", "X-User", "vera"), [5]int{}, 403},
 		"no secret":    {[]string{"X-User", "olga"}, [5]int{}, 403},

@@ -19,9 +19,10 @@ func hideError(text *string) {
 	}
 }
 
-// hideErrors replaces the job's snooze reason and the error texts of its attempts with hiddenError.
+// hideErrors replaces the job's snooze reason, the error that it retries and the errors of its attempts with hiddenError.
 func hideErrors(job *api.Job) {
 	hideError(&job.SnoozeReason)
+	hideError(&job.RetryError)
 	job.Attempts = slices.Clone(job.Attempts)
 	for i := range job.Attempts {
 		hideError(&job.Attempts[i].Error)

@@ -43,11 +43,12 @@ type queueState struct {
 	changed      bool               // that number has changed since latest was read
 	latestReadAt time.Time          // when latest was read
 	latest       []api.DeadLetter
+	retries      delayedRetries
 }
 
 // collect builds an overview by querying each queue in turn. A queue that cannot be queried keeps its last known state.
 // The viewers argument is false if only the metrics need the result. collect then skips the details that only people
-// read: the ages of tenants' jobs and the latest dead letters.
+// read: the ages of tenants' jobs, the latest dead letters and the delayed retries.
 func (c *collector) collect(ctx context.Context, source Source, ledger *Ledger, viewers bool) *api.Overview {
 	ctx, cancel := context.WithTimeout(ctx, overviewTimeout)
 	defer cancel()
@@ -139,6 +140,8 @@ func (r *queueState) refresh(ctx context.Context, source Source, def config.Queu
 		if err := r.addDead(ctx, source, q, p.at); err != nil {
 			return err
 		}
+		r.retries.refresh(ctx, source, def, q)
+		r.retries.addTo(q)
 	}
 	r.shown = q
 	return nil

@@ -99,6 +99,7 @@ func (w *Watcher) Tenant(ctx context.Context, queue, key string) (*api.TenantOve
 	defer w.release()
 	if r := w.collector.queues[queue]; r != nil {
 		if row, known := r.trend.rows[key]; known {
+			row.DelayedRetries = r.retries.byKey[key]
 			return &row, nil
 		}
 	}

@@ -77,6 +77,7 @@ func (x *exchange) handleListJobs() (any, error) {
 		Max:     x.query.integer("max", 1, api.MaxJobsPage, 0),
 		Wait:    x.query.duration("wait", 0, maxWait, 0),
 		Payload: x.query.flag("payload"),
+		Retries: x.query.flag("retries"),
 	}
 	if q.State == "canceled" {
 		q.State = api.JobCancelled

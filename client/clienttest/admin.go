@@ -255,7 +255,7 @@ func (q *queue) delayLocked(m *Message) string {
 	d := api.Delayed{
 		Handle: fmt.Sprintf("00000000000-%012x", len(q.delayedContent)+1), At: time.Now().Add(m.delay).UTC(),
 		Priority: m.Priority, Key: m.Key, ID: m.ID, Kind: m.Kind, Lock: m.Lock, LockLimit: m.LockLimit,
-		Bytes: len(m.DataBase64), PublishedAt: time.Now().UTC(),
+		Bytes: len(m.DataBase64), PublishedAt: time.Now().UTC(), Retry: m.Headers[api.RetryHeader] != "",
 	}
 	q.delayed, q.delayedContent[d.Handle] = append(q.delayed, d), m.Content
 	return d.Handle

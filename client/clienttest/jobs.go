@@ -194,7 +194,7 @@ func (q *queue) snapshot(payloads bool) []api.Job {
 	}
 	for _, d := range q.delayed {
 		j := api.Job{Queue: q.name(), Delayed: d.Handle, ID: d.ID, Kind: d.Kind, Key: d.Key, Priority: d.Priority, State: api.JobDelayed, NextAt: d.At}
-		j.Lock, j.LockLimit = d.Lock, d.LockLimit
+		j.Lock, j.LockLimit, j.Retry = d.Lock, d.LockLimit, d.Retry
 		if payloads {
 			j.SetContent(encodeContent(q.delayedContent[d.Handle]))
 		}
@@ -243,7 +243,8 @@ func (q *queue) jobs(_ http.ResponseWriter, r *http.Request, _ []string) (any, *
 		return nil, badRequest(errors.New(`the after parameter is not a cursor of this list: pass the "next" value from the previous page`))
 	}
 	found := q.find(r, func(j api.Job) bool {
-		return matchesFilter(query, "id", j.ID) && matchesFilter(query, "key", j.Key) && matchesFilter(query, "state", string(j.State)) && matchesFilter(query, "kind", j.Kind)
+		return matchesFilter(query, "id", j.ID) && matchesFilter(query, "key", j.Key) && matchesFilter(query, "state", string(j.State)) &&
+			matchesFilter(query, "kind", j.Kind) && (j.Retry || query.Get("retries") != "true")
 	})
 	if query.Has("id") {
 		slices.Reverse(found)

@@ -97,6 +97,17 @@ func (d *Delays) recountLocked(ctx context.Context, q config.Queue, t *countCach
 	return nil
 }
 
+// VisitRetries calls visit with the priority level and the tenant of each retry that a framework has scheduled in the
+// queue. It lists the delayed jobs, which costs about 2 ms per thousand, and can stop after 100,000 of them.
+func (d *Delays) VisitRetries(ctx context.Context, q config.Queue, visit func(level int, key string)) error {
+	return d.forEachListed(ctx, q.Name, "*.*.*.*", 1, func(job names.Delayed) {
+		if names.IsRetryHandle(job.Handle) {
+			key, _ := names.DecodeKey(job.Token) // the agent has encoded it
+			visit(levelOf(q, job), key)
+		}
+	})
+}
+
 // CountOf returns the number of delayed jobs that the given tenant has in the queue.
 func (d *Delays) CountOf(ctx context.Context, queue, key string) (uint64, error) {
 	token, err := names.EncodeKey(key)

@@ -151,7 +151,7 @@ func (d *Delays) List(ctx context.Context, q config.Queue, limit int) (*api.Dela
 		f := headers.ReadOwn(m.Header)
 		shown := api.Delayed{
 			Handle: subj.Handle, At: subj.At, Due: subj.Due, Priority: levelOf(q, subj), Key: key, ID: f.ID, Bytes: len(m.Data),
-			Kind: f.Kind, Lock: f.Lock, LockLimit: f.LockLimit, PublishedAt: m.Time.UTC(),
+			Kind: f.Kind, Lock: f.Lock, LockLimit: f.LockLimit, PublishedAt: m.Time.UTC(), Retry: names.IsRetryHandle(subj.Handle),
 		}
 		if expires := f.ExpiresAt; !expires.IsZero() {
 			shown.ExpiresAt = &expires

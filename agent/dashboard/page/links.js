@@ -10,6 +10,8 @@ const LONGEST_NAME = 48;
 export const queueURL = (queue) => `${ROOT}/queues/${encodeURIComponent(queue)}`;
 /** @type {(queue: string, seq: number) => string} */
 export const jobURL = (queue, seq) => `${queueURL(queue)}/jobs/${seq}`;
+/** The list of the retries that a framework has scheduled, for one tenant or for all. @type {(queue: string, key?: string) => string} */
+export const retriesURL = (queue, key) => `${queueURL(queue)}/${key === undefined ? 'jobs?' : `tenant?${new URLSearchParams({ key })}&`}state=delayed&retries=true`;
 
 /** @type {(href: string, name: string) => HTMLElement} */
 const link = (href, name) => h('a', { href, title: name }, h('bdi', {}, short(name, LONGEST_NAME)));

@@ -1,8 +1,10 @@
 // The building blocks that views share.
-/** @import { Child, Level, Pause, Queue, Status, Work } from './types.js' */
+/** @import { Child, Level, Pause, Queue, Status, Tenant, Work } from './types.js' */
+/** @import { Column } from './table.js' */
 import { h } from './dom.js';
+import { retriesURL } from './links.js';
 import { ROOT } from './root.js';
-import { percent, plural, rate, span, visible } from './words.js';
+import { count, percent, plural, rate, span, visible } from './words.js';
 
 /** @type {(title: string, hint: string, ...body: Child[]) => HTMLElement} */
 export const card = (title, hint, ...body) => h('section.card', { 'data-row': title }, h('h2', {}, title), hint && h('p.hint', {}, hint), ...body);
@@ -64,10 +66,24 @@ export const outcomes = (queue, work) => ({
 export const runningTime = (work) => (work?.measured ? span(work.run_seconds) : '–');
 /** @type {(part: Queue | Level) => string} */
 export const oldest = (part) => (part.waiting ? span(part.oldest_age_seconds) : '–');
-/** @type {(part: Queue | Level) => number} */
-export const retrying = (part) => ('levels' in part ? part.levels.reduce((sum, level) => sum + retrying(level), 0) : part.retrying ?? 0);
+/** @type {(part: Queue | Level | Tenant) => number} */
+const retrying = (part) => ('levels' in part ? part.levels.reduce((sum, level) => sum + retrying(level), 0) : part.retrying ?? 0);
 /** The agent's "delayed" includes the jobs that wait for a retry. The page shows each job in one state only. @type {(part: Queue | Level) => number} */
 export const delayed = (part) => part.delayed - retrying(part);
+/** @type {(part: Queue | Level | Tenant) => number} */
+export const delayedRetries = (part) => ('levels' in part ? part.levels.reduce((sum, level) => sum + delayedRetries(level), 0) : part.delayed_retries ?? 0);
+
+/** A framework's retries are delayed jobs, so they stand beside the number of retrying jobs. @type {(queue: Queue, part: Queue | Level | Tenant) => HTMLElement} */
+export function retryingFigure(queue, part) {
+  const more = delayedRetries(part);
+  const href = retriesURL(queue.name, 'key' in part ? part.key : undefined);
+  return h('div', {}, count(retrying(part)), more > 0 && ' ', more > 0 && h('a.beside', { href, title: 'Retries that a framework has scheduled' }, `+ ${count(more)} delayed`));
+}
+
+/** @type {<T extends Queue | Level | Tenant>(queueOf: (part: T) => Queue) => Column<T>} */
+export const retryingColumn = (queueOf) => ({
+  name: 'Retrying', kind: 'num.minor', sort: (part) => retrying(part) + delayedRetries(part), cell: (part) => retryingFigure(queueOf(part), part),
+});
 /** @type {(from: string, to: string) => string} */
 export const between = (from, to) => span(Math.max(0, Date.parse(to) - Date.parse(from)) / 1000);
 /** @type {(queue: Queue, level: number) => string} */

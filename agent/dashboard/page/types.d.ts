@@ -11,6 +11,7 @@ interface Shares extends Figures { share: number; fair_share: number; waited_sec
 
 export interface Tenant extends Shares {
   key: string; noisy: boolean; paused?: boolean; plan?: string; weight: number; in_flight: number; retrying?: number; cost_left?: number;
+  delayed_retries?: number;
 }
 export interface Budget { name: string; limit: number; per: string; most: number; left: number; full_at?: string }
 export interface Amount { count: number; bytes: number }
@@ -28,7 +29,7 @@ export interface Worker {
   host?: string; pid?: number; no_session?: boolean; connected_seconds: number; slots: number; running: number; acks: number; failures: number; jobs: WorkerJob[];
 }
 export interface Tenants extends Shares { tenants: number; deliveries: number }
-export interface Level extends Figures { priority: number; name?: string; in_flight: number; delayed: number; retrying?: number; usage?: { failed: number } }
+export interface Level extends Figures { priority: number; name?: string; in_flight: number; delayed: number; retrying?: number; delayed_retries?: number; usage?: { failed: number } }
 export interface DeadLetter { queue: string; seq: number; id?: string; kind?: string; key: string; reason: string; last_error: string; died_at: string }
 export interface DeadPage { dead: DeadLetter[]; next?: string }
 export interface DeadGroup { id: string; kind: string; error: string; pattern?: string; count: number; tenants: number; keys: string[]; first_at: string; last_at: string }
@@ -40,7 +41,7 @@ export interface Queue extends Figures {
   pause?: Pause; paused_kinds?: (Pause & { kind: string })[];
   name: string; leader?: string; paused?: boolean; local?: boolean; share_by?: string; as_of: string; window_seconds: number;
   in_flight: number; delayed: number; dead: number; levels: Level[]; latest: DeadLetter[] | null;
-  tenants: Tenant[]; tenants_active: number; rest: Tenants; quiet: Tenants; noisy: Tenants;
+  tenants: Tenant[]; tenants_active: number; unlisted_time_shares?: Record<string, number>; rest: Tenants; quiet: Tenants; noisy: Tenants;
   held_back: HeldBack[]; warnings?: string[]; problems?: { message: string }[];
 }
 
@@ -60,7 +61,7 @@ export interface Attempt { attempt: number; started_at?: string; ended_at?: stri
 export interface Job {
   queue: string; seq?: number; delayed?: string; id?: string; kind?: string; key: string; priority: number; state: string; reason?: string;
   attempt: number; attempts: Attempt[]; enqueued_at?: string; next_at?: string; ended_at?: string;
-  lock?: string; lock_limit?: number;
+  lock?: string; lock_limit?: number; retry?: boolean; retry_of?: number; retry_error?: string;
   ahead?: number; held_back?: HeldBack; progress?: unknown; output?: unknown; output_dropped?: boolean; snooze_reason?: string;
   paused?: string; paused_until?: string;
   place?: number; expected_at?: string; at_least?: boolean; steps?: { name: string; at: string; cost?: number; signal?: boolean }[];

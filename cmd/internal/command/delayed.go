@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -45,19 +46,33 @@ func (a *app) delayedListCommand() *cobra.Command {
 }
 
 func printDelayed(w io.Writer, list *api.DelayedList) {
-	t := newJobTable(w, list.Delayed, func(d *api.Delayed) string { return d.Kind }, "HANDLE", "AT", "IN", "LEVEL", "TENANT", "ID", "KIND", "SIZE")
+	heads := []any{"HANDLE", "AT", "IN", "LEVEL", "TENANT", "ID", "KIND", "SIZE", "RETRY"}
+	noKinds := emptyColumn(list.Delayed, func(d *api.Delayed) string { return d.Kind }, "KIND", heads)
+	noRetries := emptyColumn(list.Delayed, formatRetry, "RETRY", heads)
+	t := newTableWithout(w, append(noKinds, noRetries...), heads)
 	for i := range list.Delayed {
 		d := &list.Delayed[i]
 		in := formatSeconds(time.Until(d.At).Seconds())
 		if d.Due {
 			in = "due"
 		}
-		t.row(d.Handle, d.At.Format(time.RFC3339), in, d.Priority, keyName(d.Key), d.ID, d.Kind, formatSize(uint64(max(d.Bytes, 0))))
+		t.row(d.Handle, d.At.Format(time.RFC3339), in, d.Priority, keyName(d.Key), d.ID, d.Kind, formatSize(uint64(max(d.Bytes, 0))), cmp.Or(formatRetry(d), "-"))
 	}
 	t.flush()
 	if more := list.Total - uint64(len(list.Delayed)); more > 0 && list.Total > more {
 		fmt.Fprintf(w, "and %d more of %d\n", more, list.Total)
 	}
+	if noRetries == nil {
+		fmt.Fprintln(w, "to see the errors that caused the retries, run fairlead jobs with --state delayed --retries")
+	}
+}
+
+// formatRetry returns "yes" for a framework's retry, and "" for any other delayed job.
+func formatRetry(d *api.Delayed) string {
+	if d.Retry {
+		return "yes"
+	}
+	return ""
 }
 
 // cancelledHandles is the JSON output of "fairlead delayed cancel".

@@ -35,6 +35,17 @@ func formatState(j *api.Job) string {
 	return string(j.State)
 }
 
+// formatRetryOf names the job that a framework's retry repeats. It returns "" for any other job.
+func formatRetryOf(j *api.Job) string {
+	switch {
+	case j.RetryOf > 0:
+		return strconv.FormatUint(j.RetryOf, 10)
+	case j.Retry:
+		return "an earlier job with this id"
+	}
+	return ""
+}
+
 func formatPause(j *api.Job) string {
 	switch j.Paused {
 	case api.PauseSleep:
@@ -68,6 +79,8 @@ func printJob(w io.Writer, j *api.Job) {
 	line("tenant", keyName(j.Key))
 	line("level", strconv.Itoa(j.Priority))
 	line("state", formatState(j))
+	line("retry of", formatRetryOf(j))
+	line("  error", j.RetryError)
 	line("paused", formatPause(j))
 	line("reason", j.Reason)
 	if j.Paused == "" {

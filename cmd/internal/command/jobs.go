@@ -165,9 +165,13 @@ func (a *app) jobsCommand() *cobra.Command {
 Ended jobs come from the queue's history, and are listed newest first.
 
 A job's state is one of: delayed, waiting, running, retrying, dead. If the queue keeps a history,
-you can also list these states: done, cancelled, expired, evicted, purged, replaced.`,
+you can also list these states: done, cancelled, expired, evicted, purged, replaced.
+
+A retry by Celery or Active Job is a new job, which is delayed until it is due. The list marks it as
+a retry, and shows the error that caused it if the queue keeps a history.`,
 		Example: `  fairlead jobs orders --state running
   fairlead jobs orders --state retrying --key acme -o json
+  fairlead jobs orders --state delayed --retries
   fairlead jobs orders --kind billing.send_invoice`,
 		Args: cobra.ExactArgs(1),
 	}
@@ -177,6 +181,7 @@ you can also list these states: done, cancelled, expired, evicted, purged, repla
 	state := command.Flags().String("state", "", "only jobs in this state")
 	command.Flags().StringVar(&q.ID, "id", "", "only jobs with this id")
 	addKindFlag(command, &q.Kind)
+	command.Flags().BoolVar(&q.Retries, "retries", false, "only the retries that a framework has scheduled")
 	command.Flags().StringVar(&q.After, "after", "", "show the next page; pass the cursor that was printed with the previous page")
 	command.ValidArgsFunction = completeQueue(socket)
 	setQuery(a, command, socket, func(ctx context.Context, c *client.Client, args []string) (*api.JobList, error) {
@@ -207,9 +212,27 @@ func printJobs(w io.Writer, list *api.JobList) {
 	}
 }
 
-// jobDetail returns the DETAIL column of "fairlead jobs". Depending on the job's state, this is its place in the queue,
-// its next attempt, its progress, or its output or error.
+// jobDetail returns the DETAIL column of "fairlead jobs". A framework's retry says that it is one, and shows the error
+// that caused it until it starts.
 func jobDetail(j *api.Job) string {
+	detail := stateDetail(j)
+	switch {
+	case !j.Retry:
+		return detail
+	case detail == "" || !j.NextAt.IsZero():
+		detail = strings.TrimSpace("retry " + detail)
+	default:
+		detail = "retry, " + detail
+	}
+	if j.RetryError != "" {
+		detail += ": " + firstLine(j.RetryError)
+	}
+	return detail
+}
+
+// stateDetail returns what matters most in the job's state: its place in the queue, its next attempt, its progress, or
+// its output or error.
+func stateDetail(j *api.Job) string {
 	var last api.JobAttempt
 	if n := len(j.Attempts); n > 0 {
 		last = j.Attempts[n-1]

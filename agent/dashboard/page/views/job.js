@@ -6,7 +6,7 @@ import { h, redraw } from '../dom.js';
 import { go, jobName, jobURL, kindLink, queueLink, queueURL, tenantLink } from '../links.js';
 import { block, button, card, empty, facts, heading, isViewer, levelName, notice } from '../parts.js';
 import { count, keyName, visible } from '../words.js';
-import { jobTable, stateBadge, TONES } from './jobs.js';
+import { jobTable, stateBadges, TONES } from './jobs.js';
 import { estimatedPlace, estimatedStart, hasEnded, storedSteps, summary, timeline } from './story.js';
 
 const JOBS_PER_PAGE = 25; // as in the list that led to the job
@@ -43,11 +43,11 @@ async function cancel(job) {
 const howToAct = () => (isViewer() ? ['ask an operator.'] : ['open the link that ', h('code', {}, 'fairlead dashboard'), ' prints.']);
 
 /** A job that has paused between its steps is not in a backoff or a snooze. @type {(job: Job) => boolean} */
-const canWake = (job) => job.state === 'retrying' && !job.paused;
+const canWake = (job) => (job.state === 'retrying' && !job.paused) || Boolean(job.state === 'delayed' && job.retry && job.id);
 
 /** @type {(job: Job) => Promise<void>} */
-async function wake({ queue, seq }) {
-  const done = await call('POST', `${queue}/wake`, { seq });
+async function wake({ queue, seq, id, key }) {
+  const done = await call('POST', `${queue}/wake`, seq ? { seq } : { id, key });
   if (done.woken === 0) throw new Error(done.note);
 }
 
@@ -130,7 +130,7 @@ export function jobView({ at }, queue, query) {
   return {
     title: jobName(job),
     body: [
-      heading([queueLink(queue.name), tenantLink(queue.name, job.key)], jobName(job), [stateBadge(job)], actions(job, page)),
+      heading([queueLink(queue.name), tenantLink(queue.name, job.key)], jobName(job), stateBadges(job), actions(job, page)),
       error && notice(error, 'bad'),
       h(`p.verdict.${job.paused ? '' : TONES[job.state] ?? ''}`, {}, summary(job, queue, at), holderLink(job)),
       h('div.pair.uneven', {}, h('div', {}, card('Timeline', '', timeline(job, at)), ...results(job, page)), card('Details', '', details)),

@@ -4,7 +4,7 @@
 import { findJobs } from '../data.js';
 import { h } from '../dom.js';
 import { hereWith, jobLink, kindLink, queueLink, tenantLink } from '../links.js';
-import { badge, between, card, empty, notice, tab } from '../parts.js';
+import { badge, between, card, delayedRetries, empty, notice, tab } from '../parts.js';
 import { table } from '../table.js';
 import { short, visible } from '../words.js';
 
@@ -17,10 +17,12 @@ export const TONES = {
 };
 
 /** @type {(job: Job) => HTMLElement} */
-export function stateBadge(job) {
+function stateBadge(job) {
   if (!job.paused) return badge(job.state, TONES[job.state]);
   return badge(job.paused === 'sleep' && job.state === 'retrying' ? 'sleeping' : 'paused', '');
 }
+/** @type {(job: Job) => Child[]} */
+export const stateBadges = (job) => [stateBadge(job), job.retry && badge('retry', 'warn')];
 /** @type {(error: string) => string} */
 export const errorLine = (error) => short(visible(error.trim().split(/\r?\n/)[0]), 120);
 
@@ -36,13 +38,13 @@ const dueColumn = (jobs, now) => (jobs.some((job) => job.next_at) ? [{ name: 'Du
 export const jobTable = (jobs, now) => table('jobs', jobs, [
   { name: 'Job', kind: 'name', cell: jobLink },
   ...kindColumn(jobs),
-  { name: 'State', cell: stateBadge },
+  { name: 'State', cell: stateBadges },
   { name: 'Queue', kind: 'minor', cell: (job) => queueLink(job.queue) },
   { name: 'Tenant', cell: (job) => tenantLink(job.queue, job.key) },
   { name: 'Published', cell: (job) => (job.enqueued_at ? `${between(job.enqueued_at, now)} ago` : '–') },
   ...dueColumn(jobs, now),
   { name: 'Attempts', kind: 'minor', cell: (job) => String(job.attempt) },
-  { name: 'Last error', kind: 'wide', cell: (job) => errorLine(job.attempts.findLast((attempt) => attempt.error)?.error ?? '') },
+  { name: 'Last error', kind: 'wide', cell: (job) => errorLine(job.attempts.findLast((attempt) => attempt.error)?.error ?? job.retry_error ?? '') },
 ], (job) => ({ 'data-row': `${job.queue} ${job.seq ?? job.delayed}` }));
 
 /** The first page of each unfinished state. @type {(query: Record<string, string>, now: string) => Child[]} */
@@ -67,10 +69,18 @@ function onePage(query, now) {
   return [
     error ? notice(error, 'bad') : !page && empty('Looking…'),
     page && (page.jobs.length ? jobTable(page.jobs, now) : empty(page.note ? `No jobs; ${page.note}.` : 'No jobs.')),
+    page?.note && page.jobs.length > 0 && h('p.hint', {}, `Note: ${page.note}.`),
     h('nav.chips', { 'aria-label': 'Pages' },
       query.after && h('a', { href: hereWith({ after: '' }) }, 'First page'),
       page?.next && h('a', { href: hereWith({ state: query.state, after: page.next }), rel: 'next' }, 'Next page')),
   ];
+}
+
+/** Says that a list has only a framework's retries, or leads from the retrying jobs to them. @type {(queue: Queue, query: Record<string, string>) => Child} */
+function retriesHint(queue, { retries, state }) {
+  if (retries === 'true') return h('p.hint', {}, "Only a framework's retries. ", h('a', { href: hereWith({ retries: '', after: '' }) }, 'Show all jobs'));
+  return state === 'retrying' && delayedRetries(queue) > 0 && h('p.hint', {}, "A framework's retries are delayed jobs. ",
+    h('a', { href: hereWith({ state: 'delayed', retries: 'true', after: '' }) }, 'Show those retries'));
 }
 
 /** A list opens on the unfinished jobs, but that of an id on all. @type {(queue: Queue, query: Record<string, string>, now: string) => HTMLElement} */
@@ -80,6 +90,7 @@ export function jobList(queue, query, now) {
   const asked = { ...query, queue: queue.name };
   return card('Jobs', query.id ? `With the id ${visible(query.id)}.` : '',
     query.kind && h('p.hint', {}, 'Of the kind ', h('bdi', {}, visible(query.kind)), '. ', h('a', { href: hereWith({ kind: '', after: '' }) }, 'Show all kinds')),
+    retriesHint(queue, query),
     h('nav.chips', { 'aria-label': 'State' }, ...states.map((state) => tab(hereWith({ state, after: '' }), state || 'unfinished', state === shown))),
     ...(shown ? onePage({ ...asked, state: shown }, now) : unfinished(asked, now)));
 }

@@ -4,8 +4,8 @@ import { changeQueue } from '../acts.js';
 import { h } from '../dom.js';
 import { queueURL } from '../links.js';
 import {
-  badge, button, card, delayed, facts, failingNotice, failureRate, heading, levelName, notice, oldest, outcomes, pauseNotice, queueBadges, retrying,
-  runningTime, tab, tiles,
+  badge, button, card, delayed, facts, failingNotice, failureRate, heading, levelName, notice, oldest, outcomes, pauseNotice, queueBadges,
+  retryingColumn, retryingFigure, runningTime, tab, tiles,
 } from '../parts.js';
 import { figure, table } from '../table.js';
 import { hourCharts, shareChart, waitChart } from '../trends.js';
@@ -51,7 +51,7 @@ function levelTable(queue) {
     { name: 'Level', kind: 'name', cell: (l) => levelName(queue, l.priority) },
     figure('Waiting', (l) => l.waiting, count),
     figure('Running', (l) => l.in_flight, count),
-    figure('Retrying', retrying, count, 'minor'),
+    retryingColumn(() => queue),
     figure('Delayed', delayed, count, 'minor'),
     figure('Started/s', (l) => l.delivered_per_second, rate, 'minor'),
     { name: 'Oldest', kind: 'num', cell: oldest },
@@ -76,7 +76,7 @@ export const queueView = (overview, queue) => ({
     tiles({
       Waiting: count(queue.waiting),
       Running: count(queue.in_flight),
-      Retrying: count(retrying(queue)),
+      Retrying: retryingFigure(queue, queue),
       Delayed: count(delayed(queue)),
       'Started/s': rate(queue.delivered_per_second),
       ...outcomes(queue, queue.work),

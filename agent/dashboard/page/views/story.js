@@ -1,6 +1,7 @@
 // A job's life in words.
 /** @import { Attempt, Child, Job, Queue } from '../types.js' */
 import { h } from '../dom.js';
+import { jobURL } from '../links.js';
 import { between, block } from '../parts.js';
 import { plural, visible } from '../words.js';
 import { TONES } from './jobs.js';
@@ -47,7 +48,7 @@ function whyItWaits(job, queue) {
 export function summary(job, queue, now) {
   const next = job.next_at ? `in ${between(now, job.next_at)}` : 'soon';
   switch (job.state) {
-    case 'delayed': return `Delayed: it enters the queue ${next}.`;
+    case 'delayed': return `${job.retry ? "A retry by the app's framework" : 'Delayed'}: it enters the queue ${next}.`;
     case 'waiting': return `${PAUSES[job.paused ?? ''] ?? ''}${whyItWaits(job, queue)}`;
     case 'running': return `Attempt ${job.attempt} is running.`;
     case 'retrying':
@@ -55,7 +56,9 @@ export function summary(job, queue, now) {
       if (job.paused === 'storage') return PAUSES.storage.trim();
       if (job.paused) return `${job.paused === 'sleep' ? 'Sleeping' : 'Paused'}: it resumes ${next}.`;
       return job.snooze_reason ? `Snoozed: it may run again ${next}. Reason: ${visible(job.snooze_reason)}` : `Backing off: the next attempt may start ${next}.`;
-    case 'done': return `Finished after ${plural(job.attempt, 'attempt')}.`;
+    case 'done':
+      if (job.attempts.at(-1)?.error) return "Its attempt failed, and the app's framework handled the error. A retry is a new job with the same id.";
+      return `Finished after ${plural(job.attempt, 'attempt')}.`;
     default: return ENDINGS[job.reason ?? ''] ?? ENDINGS[job.state] ?? `This job is ${job.state}.`;
   }
 }
@@ -95,11 +98,19 @@ function attemptStep(attempt, job, now) {
     said && h('p.hint', {}, `${running ? 'Running' : 'Ran'} ${said}`), error && block(error, 'bad'));
 }
 
+/** The job before a framework's retry. The agent looks it up only until the retry starts. @type {(job: Job) => HTMLElement} */
+function earlierStep({ queue, retry_of: seq, retry_error: error }) {
+  if (!seq) return step('warn', 'Retry of an earlier job', undefined, h('p.hint', {}, "That job has the same id. Only the queue's history keeps it, with its error."));
+  return step(error ? 'bad' : 'warn', error ? 'An earlier job failed' : 'Retry of an earlier job', undefined,
+    h('p.hint', {}, h('a', { href: jobURL(queue, seq) }, 'Show the earlier job')), error && block(error, 'bad'));
+}
+
 /** @type {(job: Job, now: string) => HTMLElement} */
 export function timeline(job, now) {
   const missing = (job.attempts[0]?.attempt ?? job.attempt + 1) - 1;
   const took = job.enqueued_at && job.ended_at && h('p.hint', {}, `${between(job.enqueued_at, job.ended_at)} after it was published`);
   return h('ol.timeline', {},
+    job.retry && earlierStep(job),
     step('', 'Published', job.enqueued_at),
     missing > 0 && step('', `${plural(missing, 'earlier attempt')}, not kept`),
     ...job.attempts.map((attempt) => attemptStep(attempt, job, now)),

@@ -5,7 +5,9 @@ import { changeTenant } from '../acts.js';
 import { findProfile, findTenant } from '../data.js';
 import { h } from '../dom.js';
 import { queueLink, tenantLink } from '../links.js';
-import { badge, button, card, donePerSecond, empty, failureRate, heading, notice, outcomes, pauseNotice, runningTime, showsCost, tiles } from '../parts.js';
+import {
+  badge, button, card, donePerSecond, empty, failureRate, heading, notice, outcomes, pauseNotice, retryingColumn, retryingFigure, runningTime, showsCost, tiles,
+} from '../parts.js';
 import { figure, table } from '../table.js';
 import { tenantCharts, tenantColour } from '../trends.js';
 import { count, keyName, percent, plural, rate, span } from '../words.js';
@@ -63,14 +65,14 @@ function rateColumns(queue) {
 export function tenantTable(queue) {
   const { rest } = queue;
   const tenants = inOrder(queue.tenants);
-  if (tenants.length === 0) return card('Tenants', '', empty('No tenant has jobs here now.'));
+  if (tenants.length === 0) return card('Tenants', '', empty('No tenant has waiting or running jobs here now.'));
   return card('Tenants', 'The bar is what a tenant gets. The mark is its fair share.', table('tenants', tenants, [
     { name: 'Tenant', kind: 'name', sort: (t) => t.key, cell: (t) => [tenantLink(queue.name, t.key), ...badges(t)] },
     { name: `Share of ${queue.share_by ?? 'turns'}`, kind: 'wide', sort: (t) => shareOf(queue, t), cell: (t) => shareBar(queue, t) },
     figure('Weight', (t) => t.weight, String, 'minor'),
     figure('Waiting', (t) => t.waiting, count),
     figure('Running', (t) => t.in_flight, count, 'minor'),
-    figure('Retrying', (t) => t.retrying ?? 0, count, 'minor'),
+    retryingColumn(() => queue),
     ...rateColumns(queue),
     { name: 'Worker time', kind: 'num', sort: (t) => t.work?.time_share ?? 0, cell: (t) => workerTime(queue, t) },
     { name: 'Failed', kind: 'num.minor', sort: (t) => t.work?.failure_rate ?? 0, cell: (t) => failureRate(t.work) },
@@ -86,7 +88,7 @@ export function tenantTable(queue) {
 const figures = (queue, tenant) => tiles({
   Waiting: count(tenant.waiting),
   Running: count(tenant.in_flight),
-  Retrying: count(tenant.retrying ?? 0),
+  Retrying: retryingFigure(queue, tenant),
   'Started/s': rate(tenant.delivered_per_second),
   ...outcomes(queue, tenant.work),
   'Failure rate': failureRate(tenant.work),

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/broker/names"
 	"github.com/fairlead/fairlead/agent/internal/nats/tracker"
 	"github.com/fairlead/fairlead/agent/leader"
 	"github.com/fairlead/fairlead/config"
@@ -92,7 +93,7 @@ func (f *Finder) collect(ctx context.Context, queue string, q tracker.Query) (al
 		all.Cancelled.Waiting += r.Cancelled.Waiting
 		all.Cancelled.Running += r.Cancelled.Running
 		for _, found := range r.Found {
-			if q.Kind != "" && found.Job.Kind != q.Kind || q.Unfinished && found.Job.State.Ended() { // an older leader ignores these filters
+			if !q.MatchesNewerFilters(&found.Job) {
 				continue
 			}
 			if n := len(all.Found); n == limit || size > pageBytes {
@@ -192,7 +193,7 @@ func (f *Finder) Jobs(ctx context.Context, def config.Queue, q api.JobQuery) (*a
 		return nil, &api.Error{Code: api.CodeBadRequest, Message: fmt.Sprintf(
 			`after=%.64q is not a cursor of this list: pass the "next" value from the previous page, with the same filters`, q.After)}
 	}
-	query := tracker.Query{ID: q.ID, Key: q.Key, State: q.State, Kind: q.Kind, Max: cmp.Or(q.Max, defaultPage), After: after}
+	query := tracker.Query{ID: q.ID, Key: q.Key, State: q.State, Kind: q.Kind, Retries: q.Retries, Max: cmp.Or(q.Max, defaultPage), After: after}
 	r, err := f.await(ctx, def.Name, query, q.Wait)
 	if err != nil {
 		return nil, err
@@ -237,11 +238,12 @@ func (f *Finder) CancelDelayed(ctx context.Context, queue string, which tracker.
 	}
 }
 
-// jobsOf returns the jobs of a result. Their Attempts are never nil.
+// jobsOf returns the jobs of a result, with a framework's retries marked. Their Attempts are never nil.
 func jobsOf(r tracker.Result) []api.Job {
 	jobs := make([]api.Job, len(r.Found))
 	for i := range r.Found {
 		jobs[i] = r.Found[i].Job
+		jobs[i].Retry = names.IsRetryHandle(jobs[i].Delayed)
 		if jobs[i].Attempts == nil {
 			jobs[i].Attempts = []api.JobAttempt{}
 		}

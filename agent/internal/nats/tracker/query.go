@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/broker/names"
 	"github.com/fairlead/fairlead/agent/internal/nats/idkeeper"
 )
 
@@ -21,6 +22,8 @@ type Query struct {
 	Kind  string       `json:"kind,omitempty"`
 	Max   int          `json:"max,omitempty"`
 	After Cursor       `json:"after,omitzero"`
+	// Retries restricts the query to a framework's retries.
+	Retries bool `json:"retries,omitempty"`
 	// Watch requests a [Notice] when one of the jobs in the result ends.
 	Watch *Watch `json:"watch,omitempty"`
 	// Cancel makes a query by ID cancel the jobs instead of returning them.
@@ -40,6 +43,12 @@ type Query struct {
 	Ended []api.Job `json:"ended,omitempty"`
 	// StoreFull turns the query into a report that JetStream refused a job because its store is full.
 	StoreFull bool `json:"store_full,omitempty"`
+}
+
+// MatchesNewerFilters reports whether job satisfies the query's filters by kind, by retry and by being unfinished.
+// Older leaders ignore those filters, so the asking agent applies them too.
+func (q *Query) MatchesNewerFilters(job *api.Job) bool {
+	return (q.Kind == "" || q.Kind == job.Kind) && (!q.Retries || names.IsRetryHandle(job.Delayed)) && !(q.Unfinished && job.State.Ended())
 }
 
 // Selection says which delayed jobs to cancel. Handle, Key and ID are optional filters, and a job must match all that

@@ -192,8 +192,7 @@ func (s *search) hideErased(found []*Found) error {
 // matches reports whether job satisfies all filters of the query. The check is needed because the indexes compare only
 // hashes, and because the job may have changed since the index was read.
 func (s *search) matches(job *api.Job) bool {
-	return (s.ID == "" || s.ID == job.ID) && (s.Key == nil || *s.Key == job.Key) && (s.State == "" || s.State == job.State) &&
-		(s.Kind == "" || s.Kind == job.Kind) && !(s.Unfinished && job.State.Ended())
+	return (s.ID == "" || s.ID == job.ID) && (s.Key == nil || *s.Key == job.Key) && (s.State == "" || s.State == job.State) && s.MatchesNewerFilters(job)
 }
 
 // finalize prepares a job for the query's result by setting its cursor and its queue name, and returns the job's

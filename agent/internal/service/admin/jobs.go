@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -18,10 +19,13 @@ import (
 func (svc *Service) Job(ctx context.Context, queue string, seq uint64, wait time.Duration) (*api.Job, error) {
 	def, _ := svc.node.Definition(queue)
 	job, err := svc.node.Client.Jobs.Job(ctx, def, seq, wait)
-	if err == nil {
-		svc.addSteps(ctx, job)
+	if err != nil {
+		return nil, err
 	}
-	return job, err
+	one := []api.Job{*job}
+	svc.node.Client.Jobs.ExplainRetries(ctx, def, one)
+	svc.addSteps(ctx, &one[0])
+	return &one[0], nil
 }
 
 // addSteps lists the job's steps in it, without their values. If they cannot be read, it leaves them out, because the
@@ -37,10 +41,14 @@ func (svc *Service) addSteps(ctx context.Context, job *api.Job) {
 func (svc *Service) Jobs(ctx context.Context, queue string, q api.JobQuery) (*api.JobList, error) {
 	def, _ := svc.node.Definition(queue)
 	list, err := svc.node.Client.Jobs.Jobs(ctx, def, q)
-	for i := 0; err == nil && q.ID != "" && i < len(list.Jobs); i++ {
+	if err != nil {
+		return nil, err
+	}
+	list.Note = cmp.Or(list.Note, svc.node.Client.Jobs.ExplainRetries(ctx, def, list.Jobs))
+	for i := 0; q.ID != "" && i < len(list.Jobs); i++ {
 		svc.addSteps(ctx, &list.Jobs[i])
 	}
-	return list, err
+	return list, nil
 }
 
 // FollowJob waits up to the given duration for the job that w identifies to end, like [Service.Job], but does not

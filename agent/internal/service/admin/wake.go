@@ -58,7 +58,7 @@ func (svc *Service) wakeByID(ctx context.Context, name string, r api.WakeRequest
 	found, err := svc.node.Client.Jobs.AllUnfinished(ctx, name, r.Key, r.ID)
 	for i := 0; err == nil && i < len(found); i++ {
 		switch job := &found[i]; {
-		case job.State == api.JobDelayed && names.IsRetryHandle(job.Delayed):
+		case job.State == api.JobDelayed && job.Retry:
 			err = svc.wakeRetries(ctx, name, &job.Key, job.Delayed, total)
 		case job.State == api.JobDelayed:
 			total.delayed++

@@ -39,6 +39,11 @@ func (rep *Reporter) Latest(ctx context.Context, queue string, most int) ([]api.
 	return list, apierror.Broker(err)
 }
 
+// VisitRetries calls visit with the priority level and the tenant of each retry among a queue's delayed jobs.
+func (rep *Reporter) VisitRetries(ctx context.Context, def config.Queue, visit func(level int, key string)) error {
+	return rep.node.Client.Delays.VisitRetries(ctx, def, visit)
+}
+
 // Overview returns the latest snapshot of the agent and its queues. It omits the recent dead letters, because those are
 // available only to operators, through the admin socket.
 func (rep *Reporter) Overview(ctx context.Context) (*api.Overview, error) {

@@ -40,6 +40,8 @@ class Incidents(World):
         for result in results:
             self.assertIn("no database", self.ended(result).attempts[0].error)
         self.assertEqual((self.failures("stubborn"), self.failures("fragile") - before), (1, 1))
+        retries = self.admin("GET", "/v1/queues/celery/jobs?state=delayed&retries=true")["jobs"]
+        self.assertEqual({job["id"] for job in retries if "no database" in job["retry_error"]}, {result.id for result in results})
         self.open("fix")
         self.assertEqual(self.admin("POST", "/v1/queues/celery/wake", {"all": True})["woken"], 2)
         self.assertEqual([result.get(PATIENCE) for result in results], ["a", "b"])
