@@ -186,3 +186,33 @@ func TestABusyTenantIsListedWhileItHasAnyJob(t *testing.T) {
 		})
 	}
 }
+
+func TestTheFirstMomentHasRates(t *testing.T) {
+	for name, unknownFor := range map[string]int{"a known leader": 0, "a leader that is heard late": 3} {
+		var line timeline
+		for i := range int(HistoryStep / pulseInterval) {
+			var p queue.Pulse
+			if i >= unknownFor {
+				p = queue.Pulse{Started: 5000 + 20*uint64(i), Failed: 70 + 2*uint64(i)}
+			}
+			line.record(start.Add(time.Duration(i)*pulseInterval), p)
+		}
+		near(t, name+": deliveries", line.moments[0].DeliveredPerSecond, 10)
+		near(t, name+": failures", line.moments[0].FailedPerSecond, 1)
+	}
+}
+
+func TestAnIdleTenantKeepsItsShareOfWorkerTime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := queueWithUsage(time.Now(), api.KeyStat{Key: "idle", Usage: &api.Usage{RecentSeconds: 3}},
+			api.KeyStat{Key: "busy", Waiting: 1, Usage: &api.Usage{RecentSeconds: 1}}, api.KeyStat{Key: "forgotten", Usage: &api.Usage{}})
+		q.Keys, q.KeysTotal = q.Keys[1:2], 1
+		w := NewWatcher(&fakeAgent{queues: []*api.QueueStatus{q}}, &Ledger{})
+		defer w.Stop()
+		got := freshOverview(t, w).Queues[0]
+		if len(got.Tenants) != 1 || len(got.UnlistedTimeShares) != 1 {
+			t.Errorf("the listed tenants are %+v, and the others %v", got.Tenants, got.UnlistedTimeShares)
+		}
+		near(t, "the idle tenant's share", got.UnlistedTimeShares["idle"], 0.75)
+	})
+}

@@ -28,7 +28,8 @@ type history struct {
 // timeline holds the data points of one queue, and accumulates the next one.
 type timeline struct {
 	moments []api.Moment
-	last    queue.Pulse   // the reading at the last data point
+	last    queue.Pulse   // the reading from which the next rates count, normally that of the last data point
+	lastAt  time.Time     // when last was read
 	next    api.Moment    // the peaks since the last data point
 	elapsed time.Duration // the time that next covers so far
 }
@@ -73,6 +74,11 @@ func (h *history) record(now time.Time, source Source) {
 // record merges a reading into the next data point. Once that point covers HistoryStep, record computes its rates,
 // appends it, and drops the points beyond HistoryLength.
 func (t *timeline) record(now time.Time, p queue.Pulse) {
+	if len(t.moments) == 0 && t.last.Started == 0 {
+		// The first rates count from the first reading with deliveries. An earlier one may only mean that this agent had
+		// not heard from the leader, whose counters can be high.
+		t.last, t.lastAt = p, now
+	}
 	m := &t.next
 	m.Waiting = max(m.Waiting, p.Waiting)
 	m.InFlight = max(m.InFlight, p.InFlight)
@@ -84,11 +90,9 @@ func (t *timeline) record(now time.Time, p queue.Pulse) {
 		t.last = queue.Pulse{} // a new leader has restarted the counters
 	}
 	m.At = now.UTC()
-	if n := len(t.moments); n > 0 {
-		elapsed := m.At.Sub(t.moments[n-1].At).Seconds()
-		m.DeliveredPerSecond = ratio(float64(p.Started-t.last.Started), elapsed)
-		m.FailedPerSecond = ratio(float64(p.Failed-t.last.Failed), elapsed)
-	}
+	elapsed := now.Sub(t.lastAt).Seconds()
+	m.DeliveredPerSecond = ratio(float64(p.Started-t.last.Started), elapsed)
+	m.FailedPerSecond = ratio(float64(p.Failed-t.last.Failed), elapsed)
 	list := append(t.moments, *m)
-	*t = timeline{moments: list[max(len(list)-int(HistoryLength/HistoryStep), 0):], last: p}
+	*t = timeline{moments: list[max(len(list)-int(HistoryLength/HistoryStep), 0):], last: p, lastAt: now}
 }

@@ -15,6 +15,8 @@ const (
 	// NoisyFrom is the smallest backlog with which a tenant can count as noisy. It keeps a tenant with two jobs from
 	// being noisy among tenants with one.
 	NoisyFrom = 10
+	// leastTimeShare is the smallest share of worker time that a chart can show.
+	leastTimeShare = 0.005
 )
 
 // trend holds a sliding window of a queue's deliveries by tenant, and tracks which tenants are noisy. The zero value is
@@ -159,10 +161,24 @@ func (t *trend) add(q *api.QueueOverview, status *api.QueueStatus, p *period, ro
 	for _, one := range shown {
 		q.Tenants = append(q.Tenants, t.rows[one.Key])
 	}
+	q.UnlistedTimeShares = t.unlistedTimeShares(status.Busiest, q.Tenants, rows)
 	for _, l := range status.LevelStats {
 		q.LevelStats = append(q.LevelStats, api.LevelOverview{LevelStat: l, DeliveredPerSecond: ratio(float64(sum.levels[l.Priority]), window)})
 	}
 	return isNoisy
+}
+
+// unlistedTimeShares returns the shares of worker time of the busiest tenants that are not listed, up to the given
+// number of tenants.
+func (t *trend) unlistedTimeShares(busiest []api.KeyStat, listed []api.TenantOverview, most int) map[string]float64 {
+	shares := map[string]float64{}
+	for _, k := range busiest {
+		isListed := slices.ContainsFunc(listed, func(row api.TenantOverview) bool { return row.Key == k.Key })
+		if share := t.rows[k.Key].Work.TimeShare; !isListed && share >= leastTimeShare && len(shares) < most {
+			shares[k.Key] = share
+		}
+	}
+	return shares
 }
 
 // onlyRunnable returns a copy of the status in which only the jobs that could start count as waiting. The jobs of a

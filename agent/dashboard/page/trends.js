@@ -17,8 +17,17 @@ const trends = new Map();
 const seconds = (time) => Date.parse(time) / 1000;
 /** @type {(queue: Queue) => Queue[]} */
 const seenOf = (queue) => trends.get(queue.name)?.seen ?? [];
-/** An older leader measures no time, and deliveries stand in. @type {(queue: Queue, tenant?: Tenant) => number} */
-const usedBy = (queue, tenant) => (queue.local ? tenant?.share : tenant?.work?.time_share) ?? 0;
+/** An older leader measures no time, and deliveries stand in. @type {(queue: Queue, tenant: Tenant) => number} */
+const usedBy = (queue, tenant) => (queue.local ? tenant.share : tenant.work?.time_share) ?? 0;
+/** A tenant without jobs is not listed, but its share of worker time only fades. @type {(queue: Queue) => Map<string, number>} */
+const unlisted = (queue) => new Map(Object.entries(queue.unlisted_time_shares ?? {}).sort(([, a], [, b]) => b - a));
+
+/** @type {(queue: Queue, key: string) => number} */
+function shareOf(queue, key) {
+  const tenant = queue.tenants.find((one) => one.key === key);
+  return tenant ? usedBy(queue, tenant) : unlisted(queue).get(key) ?? 0;
+}
+
 /** @type {(queue: Queue, key: string) => string} */
 export const tenantColour = (queue, key) => trends.get(queue.name)?.colours.get(key) ?? '--rest';
 
@@ -40,7 +49,7 @@ function recolour(before, queue) {
   /** @type {(tenant: Tenant) => number} */
   const claim = (tenant) => usedBy(queue, tenant) * (before.has(tenant.key) ? 2 : 1);
   const ranked = [...queue.tenants].sort((a, b) => Number(b.noisy) - Number(a.noisy) || claim(b) - claim(a));
-  const keys = [...new Set([...ranked.map((tenant) => tenant.key), ...before.keys()])].slice(0, COLOURS.length);
+  const keys = [...new Set([...ranked.map((tenant) => tenant.key), ...before.keys(), ...unlisted(queue).keys()])].slice(0, COLOURS.length);
   const colours = new Map([...before].filter(([key]) => keys.includes(key)));
   const holder = [...colours].find(([, colour]) => colour === NOISY_COLOUR)?.[0];
   if (ranked[0]?.noisy && !ranked.some((tenant) => tenant.noisy && tenant.key === holder)) {
@@ -66,7 +75,7 @@ export function shareChart(queue) {
   const series = [...(trends.get(queue.name)?.colours ?? [])].map(([key, colour]) => ({
     label: short(keyName(key), 24),
     colour,
-    values: seen.map((old, i) => (busy[i] ? usedBy(old, old.tenants.find((tenant) => tenant.key === key)) : null)),
+    values: seen.map((old, i) => (busy[i] ? shareOf(old, key) : null)),
   }));
   const others = seen.map((_, i) => (busy[i] ? Math.max(0, series.reduce((left, one) => left - (one.values[i] ?? 0), 1)) : null));
   if (others.some((share) => share !== null && share > 0.005)) series.push({ label: 'all others', colour: '--rest', values: others });
@@ -91,20 +100,27 @@ function failuresPerSecond(queue) {
   return to > from ? (to - from) / (now - seconds(before.as_of)) : 0;
 }
 
-/** The agent's history, continued with what the page saw, so that a chart ends with the figures above it. @type {(queue: Queue) => HTMLElement[]} */
+/**
+ * The agent's history has a point for each half minute. What the page saw is finer, and ends with the figures above the charts.
+ * So the history only covers the time before that.
+ * @type {(queue: Queue) => HTMLElement[]}
+ */
 export function hourCharts(queue) {
   const past = lastHour(queue.name);
-  const end = Math.min(seconds(queue.as_of) - 1, past.length ? seconds(past[past.length - 1].at) : 0);
+  // The agent's first reading for a viewer has no rates yet. Beside other readings, it would only break the line.
+  const seen = seenOf(queue).filter((old, i, all) => i > 0 || old.window_seconds > 0 || all.length === 1);
+  const firstSeen = seen.length ? seconds(seen[0].as_of) : Infinity;
   /** @type {(Moment & { window_seconds?: number })[]} */
   const moments = [
-    ...past.filter((moment) => seconds(moment.at) <= end).map((moment, i) => (i ? moment : { ...moment, window_seconds: 0 })),
-    ...seenOf(queue).filter((old) => seconds(old.as_of) > end).map((old) => ({ ...old, at: old.as_of, failed_per_second: failuresPerSecond(old) })),
+    ...past.filter((moment) => seconds(moment.at) < firstSeen),
+    ...seen.map((old) => ({ ...old, at: old.as_of, failed_per_second: failuresPerSecond(old) })),
   ];
   const times = moments.map((moment) => seconds(moment.at));
   const waiting = moments.map((moment) => moment.waiting);
   const started = moments.map((moment) => (moment.window_seconds === 0 ? null : moment.delivered_per_second));
+  const peak = Math.max(0, ...[...past, ...seenOf(queue)].map((moment) => moment.waiting));
   return [
-    chart(`Up to ${count(Math.max(0, ...waiting))} waiting in the last hour.`, {
+    chart(`Up to ${count(peak)} waiting in the last hour.`, {
       title: 'Backlog', times, format: count, scale: 'count',
       series: [{ label: 'waiting', colour: '--t0', values: waiting }, { label: 'running', colour: '--t2', values: moments.map((moment) => moment.in_flight) }],
     }),
