@@ -18,7 +18,7 @@ import (
 	"github.com/fairlead/fairlead/internal/testbinary"
 )
 
-var releases = []string{"e89be54", "7565c45", "faf87287", "355ce08d", "85292a10", "9e4a1be9"}
+var releases = []string{"e89be54", "7565c45", "faf87287", "355ce08d", "85292a10", "9e4a1be9", "340faac2"}
 
 // A correction is a released test that expects a wrong result.
 type correction struct{ release, suite, test, wrong string }
