@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nats-io/nats.go/jetstream"
+
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/integration/internal/harness"
 )
@@ -63,6 +65,34 @@ func TestAQueueWithStepsDrainsWhenNATSIsFull(t *testing.T) {
 			time.Sleep(2 * sweepTime)
 			harness.Equal(t, "messages left of the steps and the reserve", q.Server.StoredIn(harness.StepStream), 0)
 			q.Leader.Publish("q", "again")
+		})
+	}
+}
+
+// NATS sets no space aside for a stream with a size.
+func TestAQueueWithSizesDrainsWhenAnotherStreamFillsNATS(t *testing.T) {
+	for name, idle := range map[string]time.Duration{"at once": 0, "after an idle time": 3 * sweepTime} {
+		harness.RunVirtually(t, name, func(t *testing.T) {
+			const jobs = 40
+			q := harness.StartTrackedOn(t, harness.StartNATSWith(t, "jetstream {max_file_store: 16MB}\n"),
+				"steps: {max_bytes: 128KiB}, limits: {max_bytes: 4MiB}, storage: {step_bytes: 8MiB}")
+			js := q.JetStream()
+			if _, err := js.CreateStream(t.Context(), jetstream.StreamConfig{Name: "OTHER"}); err != nil {
+				t.Fatal(err)
+			}
+			q.Leader.Submit("first")
+			q.Leader.RunNext(api.Settlement{Result: api.Ack})
+			time.Sleep(idle)
+			q.Leader.Batch("q", harness.BatchJobs(jobs, "job", harness.BatchJob{})...)
+			for err := error(nil); err == nil; {
+				_, err = js.Publish(t.Context(), "OTHER", make([]byte, 32<<10))
+			}
+			for range jobs {
+				if !runSteps(q.Member, q.Member.App("q").Hold(1)[0], 2, 10_000) {
+					t.FailNow()
+				}
+			}
+			q.Member.App("q").WantEmpty()
 		})
 	}
 }

@@ -122,8 +122,9 @@ func (c *cleaner) takeLocked() (r *run) {
 }
 
 // Sweep keeps deleting the steps of the named queue that no job or dead letter needs, until ctx ends. It also deletes the
-// reserve of a queue that has been idle since the last sweep. It acts only while ledDefinition returns true, which means
-// that this agent leads the queue. Meanwhile it also resumes the jobs that wait for room.
+// reserve of a queue that has been idle since the last sweep, unless the queue keeps it. It acts only while
+// ledDefinition returns true, which means that this agent leads the queue. Meanwhile it also resumes the jobs that wait
+// for room.
 func (svc *Service) Sweep(ctx context.Context, queue string, ledDefinition func() (config.Queue, bool)) {
 	var background sync.WaitGroup
 	defer background.Wait()
@@ -144,9 +145,9 @@ func (svc *Service) Sweep(ctx context.Context, queue string, ledDefinition func(
 			p := svc.node.Member(queue).Position()
 			switch {
 			case err != nil:
-			case swept.Reserve && hadReserve && p.Waiting+p.Later+p.InFlight == 0 && p.Started == started:
+			case swept.Reserve && hadReserve && !keepsReserve(&def) && p.Waiting+p.Later+p.InFlight == 0 && p.Started == started:
 				_, err = s.store.DropReserve(ctx)
-			case !swept.Reserve && p.Waiting >= reserveBacklog:
+			case !swept.Reserve && (p.Waiting >= reserveBacklog || keepsReserve(&def) && p.Waiting+p.Later+p.InFlight > 0):
 				_ = s.store.FillReserve(ctx, reserveSize(&def)) // publishers and workers report a full NATS
 			}
 			if err != nil && ctx.Err() == nil {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/fairlead/fairlead/agent/broker/wire"
@@ -15,6 +16,8 @@ const (
 	// The reserve holds the steps of one job up to maxReserve bytes, and reserveMargin for their headers and the journal.
 	maxReserve    = 4 << 20
 	reserveMargin = 128 << 10
+	// A reserve that is kept for good may take one part in keptReserveDivisor of the stream.
+	keptReserveDivisor = 32
 	// An agent checks the reserve once it has written reserveAfterBytes since the last check, but at most once per
 	// reserveCheckInterval. So a queue that is hardly used needs none. messageOverhead is counted for each write.
 	reserveAfterBytes    = 256 << 10
@@ -35,6 +38,8 @@ type reserve struct {
 	hasJobs func() bool   // whether the queue has unfinished jobs; it may block
 	turn    chan struct{} // holds one element while drawer is set
 
+	published atomic.Bool // this agent has published to the queue; only set if the queue keeps its reserve
+
 	mu        sync.Mutex
 	written   int // bytes since the last check
 	checkedAt time.Time
@@ -43,17 +48,20 @@ type reserve struct {
 	drawer    *run          // the job that may use the reserve, or nil
 }
 
-// reserveSize returns the size of the queue's reserve in bytes. NATS sets space aside for streams with a size, so a queue
-// whose jobs and steps both have one needs no reserve.
+// reserveSize returns the size of the queue's reserve in bytes. Streams with a size need it too: NATS counts their sizes
+// only when it creates or changes a stream, and lets a stream without a size take all the space.
 func reserveSize(def *config.Queue) int64 {
-	size, limit := min(def.Steps.MaxBytes, maxReserve)+reserveMargin, def.Storage.StepBytes
-	switch {
-	case limit == 0:
-		return size
-	case def.Limits.MaxBytes == 0:
+	size := min(def.Steps.MaxBytes, maxReserve) + reserveMargin
+	if limit := def.Storage.StepBytes; limit > 0 {
 		return min(size, limit/8)
 	}
-	return 0
+	return size
+}
+
+// keepsReserve reports whether the queue has its reserve from its first job on, also while it is idle. Its own jobs
+// cannot fill NATS, so nothing announces when another stream does. A small stream of steps cannot spare the space.
+func keepsReserve(def *config.Queue) bool {
+	return def.Limits.MaxBytes > 0 && def.Storage.StepBytes >= keptReserveDivisor*reserveSize(def)
 }
 
 // admit counts a write of the given size, and checks the reserve if that is due. It returns an error that wraps

@@ -74,7 +74,7 @@ func (svc *Service) offerRoom(ctx context.Context, def *config.Queue) {
 		return
 	}
 	room := queue.StepRoom{Free: space.Free().Bytes, FreeForFirst: space.FreeForFirstSteps()}
-	if size := reserveSize(def); size > 0 && s.reserve.admit(size, reserveAfterBytes) != nil && !s.reserve.admitsFirstSteps(ctx, size) {
+	if size := reserveSize(def); s.reserve.admit(size, reserveAfterBytes) != nil && !s.reserve.admitsFirstSteps(ctx, size) {
 		room.FreeForFirst = 0 // NATS is still full
 	}
 	_, _ = svc.askLeader(ctx, def.Name, leader.StepRequest{Room: &room})

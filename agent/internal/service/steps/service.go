@@ -58,10 +58,11 @@ func (svc *Service) streamOf(queue string) *stream {
 // AdmitPublish and PublishFailed keep new jobs from taking the space that is reserved for steps. They implement
 // [node.StepReserve].
 func (svc *Service) AdmitPublish(def *config.Queue, size int) error {
-	if reserveSize(def) == 0 {
-		return nil
+	r := &svc.streamOf(def.Name).reserve
+	if keepsReserve(def) && !r.published.Swap(true) {
+		size += reserveAfterBytes // makes the check due
 	}
-	return svc.streamOf(def.Name).reserve.admit(reserveSize(def), size)
+	return r.admit(reserveSize(def), size)
 }
 
 // PublishFailed notes whether NATS is full; see [Service.AdmitPublish].
