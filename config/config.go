@@ -80,7 +80,7 @@ type Embedded struct {
 	// Time between syncs to disk. A power cut can lose writes that were confirmed after the last sync. In production, use `always`, which syncs each write before confirming it.
 	SyncInterval time.Duration `yaml:"sync_interval" as:"sync" default:"2m" range:"1ms 1h"`
 
-	// Overcommit lets the streams' sizes add up to more than the disk has. [LoadDev] sets it, because the sizes in a
+	// Overcommit lets the sizes of streams in memory add up to more than the machine has. [LoadDev] sets it, because the sizes in a
 	// production file are meant for other servers.
 	Overcommit bool `json:"-"`
 }

@@ -239,6 +239,7 @@ tests:
     interval: 1m
     input_series:
       - {series: 'fairlead_queue_problem{job="fairlead",instance="a:9464",queue="new",reason="not_set_up"}', values: '1x60'}
+      - {series: 'fairlead_queue_problem{job="fairlead",instance="a:9464",queue="new",reason="store_full"}', values: '1x60'}
       - {series: 'fairlead_paused{job="fairlead",instance="a:9464",queue="new"}', values: '0x60'}
       - {series: 'fairlead_paused{job="fairlead",instance="old:9464",queue="old"}', values: '0x60'}
       - {series: 'fairlead_paused{job="fairlead",instance="a:9464",queue="failover"}', values: '0x60'}
@@ -251,6 +252,19 @@ tests:
         exp_alerts:
           - {exp_labels: {severity: "critical", job: "fairlead", queue: "new", reason: "not_set_up"}, exp_annotations: {summary: 'Queue new cannot serve, not_set_up', runbook_url: 'https://github.com/fairlead/fairlead/blob/main/docs/operations.md#fairleadqueuecannotserve'}}
           - {exp_labels: {severity: "critical", job: "fairlead", queue: "old", reason: "no_leader"}, exp_annotations: {summary: 'Queue old cannot serve, no_leader', runbook_url: 'https://github.com/fairlead/fairlead/blob/main/docs/operations.md#fairleadqueuecannotserve'}}
+  - name: FairleadNATSFull
+    interval: 1m
+    input_series:
+      - {series: 'fairlead_queue_problem{job="fairlead",instance="a:9464",queue="jobs",reason="store_full"}', values: '1x60'}
+      - {series: 'fairlead_queue_problem{job="fairlead",instance="b:9464",queue="mails",reason="store_full"}', values: '1x60'}
+      - {series: 'fairlead_queue_problem{job="leaderless",instance="c:9464",queue="jobs",reason="no_leader"}', values: '1x60'}
+      - {series: 'fairlead_queue_problem{job="briefly",instance="d:9464",queue="jobs",reason="store_full"}', values: '_x24 1 1'}
+    alert_rule_test:
+      - {eval_time: 1m, alertname: FairleadNATSFull, exp_alerts: []}
+      - eval_time: 25m
+        alertname: FairleadNATSFull
+        exp_alerts:
+          - {exp_labels: {severity: "critical", job: "fairlead"}, exp_annotations: {summary: 'NATS is full, and stores nothing. Give it more storage', runbook_url: 'https://github.com/fairlead/fairlead/blob/main/docs/operations.md#fairleadnatsfull'}}
   - name: FairleadAppsHang
     interval: 1m
     input_series:

@@ -72,7 +72,7 @@ groups:
       - alert: FairleadQueueCannotServe
         # The range bridges gaps between retries. Older agents give no reason: they know the queue, but have no figures for it.
         expr: |
-          max by (job, namespace, queue, reason) (max_over_time(fairlead_queue_problem[1m])) > 0
+          max by (job, namespace, queue, reason) (max_over_time(fairlead_queue_problem{reason!="store_full"}[1m])) > 0
           or on (job, namespace, queue) label_replace(
             max by (job, namespace, queue) (fairlead_paused) unless max by (job, namespace, queue) (fairlead_waiting_messages),
             "reason", "no_leader", "", ""
@@ -82,6 +82,14 @@ groups:
         annotations:
           summary: Queue {{ $labels.queue }} cannot serve, {{ $labels.reason }}
           runbook_url: https://github.com/fairlead/fairlead/blob/main/docs/operations.md#fairleadqueuecannotserve
+      - alert: FairleadNATSFull
+        # All queues share the store, and so one alert. The range bridges the moments in which a write fits.
+        expr: max by (job, namespace) (max_over_time(fairlead_queue_problem{reason="store_full"}[1m])) > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: NATS is full, and stores nothing. Give it more storage
+          runbook_url: https://github.com/fairlead/fairlead/blob/main/docs/operations.md#fairleadnatsfull
       - alert: FairleadReplicaUnhealthy
         # One server holds replicas of many queues, so they share one alert. The range bridges a change of leader.
         expr: max by (job, namespace, state) (max_over_time(fairlead_unhealthy_replicas[1m])) > 0

@@ -384,7 +384,7 @@ func (b *Bucket) write(ctx context.Context, key string, value []byte, h nats.Hea
 	}
 	if errors.Is(err, wire.ErrNobody) {
 		b.reopen() // the watch would notice only after a long silence
-		err = fmt.Errorf("%w: no NATS server accepts writes to %s, because the bucket was deleted or has no leader (%w)", ErrUnusable, b.name, err)
+		err = fmt.Errorf("%w: no NATS server accepts writes to %s, because the bucket was deleted or has no leader, as in a full cluster (%w)", ErrUnusable, b.name, err)
 	}
 	if err == nil {
 		if ack.Sequence <= before { // the bucket was recreated, and the watch still follows the old one

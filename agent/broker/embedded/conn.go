@@ -1,9 +1,13 @@
 package embedded
 
 import (
+	"cmp"
+	"errors"
 	"net"
 	"sync"
 )
+
+var errNotRunning = errors.New("the embedded NATS server is not running")
 
 // InProcessConn returns an in-memory connection to the server that buffers its writes. It implements
 // nats.InProcessConnProvider.
@@ -11,7 +15,11 @@ import (
 // The server's own in-process connection is not used directly, because it has no buffer. Each write would wait for the
 // server to read it while nats.go holds its lock, so the client and the server could never work at the same time.
 func (s *Server) InProcessConn() (net.Conn, error) {
-	conn, err := s.ns.InProcessConn()
+	ns := s.running.Load()
+	if ns == nil {
+		return nil, cmp.Or(s.Failure(), errNotRunning)
+	}
+	conn, err := ns.InProcessConn()
 	if err != nil {
 		return nil, err
 	}

@@ -14,6 +14,9 @@
 //   - The bytes written to a connection reach the server in order. A write blocks while it would grow a non-empty
 //     buffer beyond 4 MiB.
 //   - [Server.Stop] waits until the server has stopped, and can be called twice.
+//   - The streams' sizes may add up to more than the disk has. The server measures the free space instead, and refuses
+//     messages before they fill the disk. [Server.Shortage] tells the agent to refuse new jobs earlier.
+//   - After a failed write, the server restarts within a minute of the disk working again. Its clients reconnect.
 //
 // # Non-guarantees
 //
@@ -21,4 +24,5 @@
 //     the error.
 //   - An acknowledged message may reach the disk only after the sync interval, unless the server is set to sync every
 //     write.
+//   - A restart loses the streams that are stored in memory.
 package embedded

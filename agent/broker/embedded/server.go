@@ -1,12 +1,15 @@
 package embedded
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net"
 	"os"
 	"path/filepath"
 	"strconv"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -23,20 +26,61 @@ const (
 	// headerRoom is the space for headers that is added to the largest payload.
 	headerRoom = 64 << 10
 	// overcommittedBytes replaces the server's own limits, which are three quarters of the free disk and of the memory.
+	// Such a limit for the disk would depend on the moment of the start, and refuse sizes that the streams never use.
 	overcommittedBytes = 1 << 60
 )
 
 // Server is a JetStream server inside the agent's process. It is safe for several goroutines.
 type Server struct {
-	ns   *server.Server
-	lock *os.File
+	dir     string
+	opts    *server.Options // each server gets a copy
+	measure func(dir string) diskSpace
+	log     hclog.Logger
+	lock    *os.File
+
+	cancel      context.CancelFunc
+	supervising sync.WaitGroup
+
+	running atomic.Pointer[server.Server] // nil while the server waits for its disk
+	space   atomic.Pointer[diskSpace]     // the latest measurement
+	failure atomic.Pointer[error]         // see Failure
 }
 
 // Start starts an embedded server, and returns when the server accepts connections. It fails if that takes more than 30
 // seconds. maxPayload is the largest payload that any queue allows, in bytes. The server accepts messages of 8 MiB, or
 // larger ones if maxPayload requires it. Start creates the store folder if necessary and locks it, so that two servers
 // never write to one store.
+//
+// If the disk is full, Start returns at once. The server then starts when there is room; see [Server.Failure].
 func Start(cfg config.Embedded, maxPayload int64, log hclog.Logger) (*Server, error) {
+	return startMeasuring(cfg, maxPayload, log, measureDisk)
+}
+
+// startMeasuring is like Start, with the function that measures the disk.
+func startMeasuring(cfg config.Embedded, maxPayload int64, log hclog.Logger, measure func(dir string) diskSpace) (*Server, error) {
+	opts, err := optionsFor(cfg, maxPayload)
+	if err != nil {
+		return nil, err
+	}
+	s := &Server{dir: cfg.StoreDir, opts: opts, measure: measure, log: log}
+	if s.lock, err = lockStore(cfg.StoreDir); err != nil {
+		return nil, err
+	}
+	var ns *server.Server
+	if full := s.checkRoomToStart(); full != nil {
+		s.failure.Store(&full)
+	} else if ns, err = s.launch(); err != nil {
+		s.lock.Close()
+		return nil, err
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	s.cancel = cancel
+	s.supervising.Go(func() { s.supervise(ctx, ns) })
+	return s, nil
+}
+
+// optionsFor returns the server's options. It fails if the server could not listen on the configured address.
+func optionsFor(cfg config.Embedded, maxPayload int64) (*server.Options, error) {
 	largest := int32(max(defaultMaxPayload, maxPayload+headerRoom))
 	opts := &server.Options{
 		ServerName:   "fairlead-embedded",
@@ -48,9 +92,11 @@ func Start(cfg config.Embedded, maxPayload int64, log hclog.Logger) (*Server, er
 		MaxPending:   max(server.MAX_PENDING_SIZE, 2*int64(largest)),
 		SyncInterval: max(cfg.SyncInterval, 0),
 		SyncAlways:   cfg.SyncInterval == config.SyncAlways,
+
+		JetStreamMaxStore: overcommittedBytes,
 	}
 	if cfg.Overcommit {
-		opts.JetStreamMaxStore, opts.JetStreamMaxMemory = overcommittedBytes, overcommittedBytes
+		opts.JetStreamMaxMemory = overcommittedBytes
 	}
 	if cfg.Listen != "" {
 		free, err := net.Listen("tcp", cfg.Listen) // the server would only log that the address is taken, and carry on
@@ -67,37 +113,51 @@ func Start(cfg config.Embedded, maxPayload int64, log hclog.Logger) (*Server, er
 		}
 		opts.Host = host
 	}
-	lock, err := lockStore(cfg.StoreDir)
+	return opts, nil
+}
+
+// launch starts a server on the store, and offers it for connections once it is ready.
+func (s *Server) launch() (*server.Server, error) {
+	ns, err := server.NewServer(s.opts.Clone())
 	if err != nil {
-		return nil, err
-	}
-	ns, err := server.NewServer(opts)
-	if err != nil {
-		lock.Close()
 		return nil, fmt.Errorf("the embedded NATS server cannot start: %w", err)
 	}
-	ns.SetLoggerV2(serverLog{log}, false, false, false)
-	s := &Server{ns: ns, lock: lock}
+	ns.SetLoggerV2(serverLog{s.log, s.noteLogLine}, false, false, false)
 	ns.Start()
 	if !ns.ReadyForConnections(30 * time.Second) {
-		s.Stop()
+		s.shutDown(ns)
 		return nil, errors.New("the embedded NATS server did not start within 30s: check the log for the reason, such as a damaged store")
 	}
-	return s, nil
+	if address, listens := ns.Addr().(*net.TCPAddr); listens {
+		s.opts.Port = address.Port // a random port stays the same after a restart
+	}
+	s.limitWrites(ns)
+	s.running.Store(ns)
+	return ns, nil
+}
+
+// shutDown stops ns, unless it is nil, and waits for it.
+func (s *Server) shutDown(ns *server.Server) {
+	if ns != nil {
+		s.running.Store(nil)
+		ns.Shutdown()
+		ns.WaitForShutdown()
+	}
 }
 
 // URL returns the address at which other processes can connect, or "" if the server does not listen.
 func (s *Server) URL() string {
-	if s.ns.Addr() == nil {
+	ns := s.running.Load()
+	if ns == nil || ns.Addr() == nil {
 		return ""
 	}
-	return s.ns.ClientURL()
+	return ns.ClientURL()
 }
 
 // Stop shuts the server down and waits for it. It can be called twice.
 func (s *Server) Stop() {
-	s.ns.Shutdown()
-	s.ns.WaitForShutdown()
+	s.cancel()
+	s.supervising.Wait()
 	s.lock.Close()
 }
 
@@ -120,11 +180,19 @@ func lockStore(dir string) (*os.File, error) {
 
 // serverLog forwards the embedded server's log to the agent's logger. It lowers notices and debug lines by one level,
 // because an operator does not need the server's start-up banner.
-type serverLog struct{ log hclog.Logger }
+type serverLog struct {
+	log     hclog.Logger
+	inspect func(line string) // gets each warning and error
+}
+
+func (l serverLog) report(level hclog.Level, line string) {
+	l.log.Log(level, line)
+	l.inspect(line)
+}
 
 func (l serverLog) Noticef(f string, v ...any) { l.log.Debug(fmt.Sprintf(f, v...)) }
 func (l serverLog) Debugf(f string, v ...any)  { l.log.Trace(fmt.Sprintf(f, v...)) }
 func (l serverLog) Tracef(f string, v ...any)  { l.log.Trace(fmt.Sprintf(f, v...)) }
-func (l serverLog) Warnf(f string, v ...any)   { l.log.Warn(fmt.Sprintf(f, v...)) }
-func (l serverLog) Errorf(f string, v ...any)  { l.log.Error(fmt.Sprintf(f, v...)) }
-func (l serverLog) Fatalf(f string, v ...any)  { l.log.Error(fmt.Sprintf(f, v...)) }
+func (l serverLog) Warnf(f string, v ...any)   { l.report(hclog.Warn, fmt.Sprintf(f, v...)) }
+func (l serverLog) Errorf(f string, v ...any)  { l.report(hclog.Error, fmt.Sprintf(f, v...)) }
+func (l serverLog) Fatalf(f string, v ...any)  { l.report(hclog.Error, fmt.Sprintf(f, v...)) }

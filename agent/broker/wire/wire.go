@@ -5,6 +5,7 @@ import (
 	"math"
 	mathrand "math/rand/v2"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/nats-io/nats.go"
@@ -51,6 +52,7 @@ type Wire struct {
 	holds     removalHolds
 
 	refusedSubs subscriptionRefusals
+	storeFull   atomic.Pointer[error] // see StoreFull
 
 	mu           sync.Mutex
 	denials      []denial                  // the permissions that the server has denied

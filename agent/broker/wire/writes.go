@@ -50,9 +50,28 @@ func (w *Wire) writeAfterBytes(bytesAhead int, m *nats.Msg, done func(PubAck, er
 		var ack PubAck
 		if err == nil {
 			ack, err = ParseAck(answer)
+			w.noteStoreFull(err)
 		}
 		done(ack, err)
 	})
+}
+
+// noteStoreFull records what JetStream's answer to a write says about the room in its store.
+func (w *Wire) noteStoreFull(answer error) {
+	if answer == nil {
+		w.storeFull.Store(nil)
+	} else if errors.Is(answer, ErrStoreFull) {
+		w.storeFull.Store(new(answer))
+	}
+}
+
+// StoreFull returns the error with which a full store has refused a write, or nil if a write has succeeded since. The
+// refusal must be remembered, because the streams of a full cluster lose their leaders, and then answer nothing.
+func (w *Wire) StoreFull() error {
+	if refusal := w.storeFull.Load(); refusal != nil {
+		return *refusal
+	}
+	return nil
 }
 
 // Store publishes m to JetStream, and tries up to three times while the outcome is unknown. done is called once, and

@@ -41,6 +41,17 @@ func StartCluster(t *testing.T) *Cluster {
 // StartClusterOf is like StartCluster, but runs the given nats-server binary.
 func StartClusterOf(t *testing.T, binary string) *Cluster {
 	t.Helper()
+	return startCluster(t, binary, "")
+}
+
+// StartClusterWith is like StartCluster, and adds lines to each server's configuration file.
+func StartClusterWith(t *testing.T, lines string) *Cluster {
+	t.Helper()
+	return startCluster(t, NATSBinary, lines)
+}
+
+func startCluster(t *testing.T, binary, lines string) *Cluster {
+	t.Helper()
 	clusterSlots.hold(t) // released after the servers have been cleaned up
 	var urls []string
 	ports := make([]int, ClusterSize)
@@ -67,6 +78,7 @@ func StartClusterOf(t *testing.T, binary string) *Cluster {
 		// The server advertises an unreachable address, so that the others can reach it only through their links.
 		text := fmt.Sprintf("server_name: %s\nhttp: \"127.0.0.1:%d\"\ncluster: {name: test, listen: \"127.0.0.1:%d\", advertise: \"127.0.0.1:1\", routes: [%s]}\n",
 			n.Name, monitor, ports[i], strings.Join(routes, ", "))
+		text += fmt.Sprintf("server_tags: [%s]\n%s\n", n.Name, lines) // a test can place a stream by the tag
 		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}

@@ -26,6 +26,8 @@ func Broker(err error) error {
 		return &api.Error{Code: api.CodeBroker, Message: err.Error()}
 	case errors.As(err, &refused):
 		return refusedWriteError(refused)
+	case errors.Is(err, wire.ErrStoreFull):
+		return &api.Error{Code: api.CodeBroker, Reason: counters.StoreFull, Message: "nothing was stored: " + err.Error()}
 	case errors.As(err, new(*wire.ExplainedError)):
 		return &api.Error{Code: api.CodeBroker, Message: err.Error() + "; try again in a moment"}
 	}
@@ -39,7 +41,7 @@ func refusedWriteError(r *wire.RefusedError) error {
 	if errors.Is(r, wire.ErrStoreFull) {
 		return &api.Error{
 			Code: api.CodeBroker, Reason: counters.StoreFull,
-			Message: "JetStream's store is full (" + why + "), and nothing was stored. Publish again later, or give JetStream more storage. To add storage, raise max_file_store of the server, or the account's limit",
+			Message: "JetStream's store is full (" + why + "), and nothing was stored. Publish again later, or give JetStream more storage. To add storage, raise max_file_store of the server, or the account's limit. If the server is embedded, free space on its disk",
 		}
 	}
 	return &api.Error{Code: api.CodeBroker, Message: "JetStream refused to store this (" + why + "); nothing was stored. See the log of the NATS server, and try again"}

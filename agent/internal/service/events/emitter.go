@@ -60,6 +60,13 @@ func (em *Emitter) Emit(ctx context.Context, p broker.Publication, subscribers [
 	if err := em.awaitSubscriptions(p.Kind, subscribers); err != nil {
 		return broker.Receipt{}, err
 	}
+	var queues []string
+	for i := range subscribers {
+		queues = append(queues, subscribers[i].Name)
+	}
+	if err := em.node.Client.AdmitJob(&p, queues...); err != nil {
+		return broker.Receipt{}, apierror.Emit(err)
+	}
 	receipt, err := em.node.Client.Emit(ctx, p, subscribers)
 	return receipt, apierror.Emit(err)
 }

@@ -19,11 +19,13 @@ const (
 
 	// diskFailed is the problem reason that is reported when the NATS server can no longer write a queue's stream.
 	diskFailed = "disk_failed"
+	// storeFull is the problem reason that is reported when NATS stores nothing, because it has no room.
+	storeFull = "store_full"
 )
 
-// WatchProblems periodically checks each queue for a lost connection, missing streams, a missing leader or a failed
-// disk, and reports them to n.Problems. Other components report more specific causes there too. It blocks until the
-// agent stops.
+// WatchProblems periodically checks each queue for a lost connection, missing streams, a missing leader, a full store or
+// a failed disk, and reports them to n.Problems. Other components report more specific causes there too. It blocks
+// until the agent stops.
 func (n *Node) WatchProblems() {
 	tick := time.NewTicker(ProblemInterval)
 	defer tick.Stop()
@@ -35,15 +37,16 @@ func (n *Node) WatchProblems() {
 			return
 		}
 		for name := range n.Roster().Members() { // order does not matter: the queues are independent
-			n.Problems.Report(name, diskFailed, n.Client.Streams.DiskFailure(name))
-			found, message := n.diagnose(name)
+			failed, full := n.Client.StorageProblems(name)
+			n.Problems.Report(name, diskFailed, failed)
+			found, message := n.diagnose(name, failed, full)
 			if found == "" || served[name].IsZero() {
 				served[name] = time.Now()
 			}
 			if time.Since(served[name]) >= problemGrace {
 				n.Problems.Report(name, found, message)
 			}
-			for _, reason := range []string{problems.NoBroker, problems.NotSetUp, problems.NoLeader} {
+			for _, reason := range []string{problems.NoBroker, storeFull, problems.NotSetUp, problems.NoLeader} {
 				if reason != found {
 					n.Problems.Clear(name, reason)
 				}
@@ -53,10 +56,16 @@ func (n *Node) WatchProblems() {
 }
 
 // diagnose returns a reason code and a message that explain why a queue is out of service. Both are empty if the queue
-// is serving.
-func (n *Node) diagnose(queue string) (reason, message string) {
-	if c := n.Client.Connection(); !c.Connected {
+// is serving, or if the failed disk of an embedded server is the whole explanation. failed and full are the queue's
+// storage problems.
+func (n *Node) diagnose(queue, failed, full string) (reason, message string) {
+	switch c := n.Client.Connection(); {
+	case c.Embedded && failed != "":
+		return "", ""
+	case !c.Connected:
 		return problems.NoBroker, WithCause("NATS cannot be reached", c.LastError)
+	case full != "":
+		return storeFull, full
 	}
 	if _, defined := n.Applied(queue); !defined {
 		return problems.NotSetUp, WithCause("its streams are not set up", n.SetupProblem())

@@ -30,11 +30,11 @@ type StepReserve interface {
 	PublishFailed(queue string, err error)
 }
 
-func (pub *Publisher) admit(def *config.Queue, size int) error {
-	if def.Steps == nil {
-		return nil
+func (pub *Publisher) admit(def *config.Queue, p *broker.Publication) error {
+	if err := pub.node.Client.AdmitJob(p, def.Name); err != nil || def.Steps == nil {
+		return err
 	}
-	return pub.Steps.AdmitPublish(def, size)
+	return pub.Steps.AdmitPublish(def, len(p.Data))
 }
 
 // NewPublisher returns a publisher for a node. tracer may be nil.
@@ -45,7 +45,7 @@ func NewPublisher(n *Node, m *metrics.Metrics, tracer *tracing.Tracer) *Publishe
 // Publish stores one job, and blocks until JetStream has confirmed it. Errors are API errors.
 func (pub *Publisher) Publish(ctx context.Context, queue string, p broker.Publication) (broker.Receipt, error) {
 	def, end := pub.begin(queue, &p)
-	if err := pub.admit(def, len(p.Data)); err != nil {
+	if err := pub.admit(def, &p); err != nil {
 		return end(broker.Receipt{}, err)
 	}
 	return end(pub.node.Client.Publish(ctx, *def, p))
@@ -55,7 +55,7 @@ func (pub *Publisher) Publish(ctx context.Context, queue string, p broker.Public
 // and done must not block.
 func (pub *Publisher) PublishAsync(queue string, p broker.Publication, done func(broker.Receipt, error)) {
 	def, end := pub.begin(queue, &p)
-	if err := pub.admit(def, len(p.Data)); err != nil {
+	if err := pub.admit(def, &p); err != nil {
 		done(end(broker.Receipt{}, err))
 		return
 	}

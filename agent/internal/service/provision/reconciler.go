@@ -49,9 +49,10 @@ type Reconciler struct {
 	refresh   replicaRefresh
 
 	// Only run's goroutine uses these fields.
-	effective map[string]string   // queue name -> applied definition's hash and capsule count
-	bucket    config.Coordination // the settings last applied to the bucket
-	events    config.Events       // the settings last applied to the event stream
+	effective  map[string]string   // queue name -> applied definition's hash and capsule count
+	bucket     config.Coordination // the settings last applied to the bucket
+	events     config.Events       // the settings last applied to the event stream
+	reconnects uint64              // the connection's count at the last check of the streams
 
 	watchMu   sync.Mutex
 	watchDown bool // the members were told that the bucket watch is down
@@ -123,9 +124,25 @@ func (r *Reconciler) checkStreams() {
 		}
 		r.Storage.Review(ctx, def)
 	}
+	r.replaceMemoryStreams()
 	// Only a few sizes are tried, because every agent retries, and a warning can stay for months.
 	const sizesPerCheck = 8
 	_ = r.node.Client.Streams.RetrySizes(ctx, r.node.Group.Definitions(), r.bucketSettings(), sizesPerCheck) // the status has the same warnings
+}
+
+// replaceMemoryStreams has the queues in memory set up again if the embedded server has restarted, and so lost them.
+func (r *Reconciler) replaceMemoryStreams() {
+	c := r.node.Client.Connection()
+	if !c.Embedded || c.Reconnects == r.reconnects {
+		return
+	}
+	r.reconnects = c.Reconnects
+	for _, def := range r.node.Group.Definitions() {
+		if def.Storage.Type == "memory" {
+			delete(r.effective, def.Name)
+			r.DefinitionsChanged()
+		}
+	}
 }
 
 // retry calls the step function until it succeeds, with exponential backoff. It tries again at once when NATS

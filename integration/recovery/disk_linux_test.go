@@ -1,0 +1,159 @@
+package recovery
+
+import (
+	"crypto/rand"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/integration/internal/harness"
+)
+
+// A smallDisk is a tmpfs for the store of an embedded server. It is mounted in the namespaces of a process that the test
+// owns, so it needs no root, and goes away with the test.
+type smallDisk struct {
+	t    *testing.T
+	path string
+	// settings start an agent whose store is on the disk, and whose streams have far larger sizes.
+	settings harness.Settings
+}
+
+func newSmallDisk(t *testing.T, mib int) *smallDisk {
+	t.Helper()
+	mountPoint := harness.TempDir(t)
+	mount := fmt.Sprintf("mount -t tmpfs -o size=%dm none %s", mib, mountPoint)
+	if out, err := exec.Command("unshare", "-Urm", "sh", "-c", mount).CombinedOutput(); err != nil {
+		t.Skipf("this system allows no private tmpfs: %v: %s", err, out)
+	}
+	holder := harness.Start(t, "tmpfs", exec.Command("unshare", "-Urm", "sh", "-c", mount+" && echo mounted && exec sleep 3600"))
+	harness.Eventually(t, "the tmpfs is mounted", harness.Timeout, func() bool { return strings.Contains(holder.Stdout.String(), "mounted") })
+	d := &smallDisk{t: t, path: fmt.Sprintf("/proc/%d/root%s", holder.Cmd.Process.Pid, mountPoint), settings: harness.Settings{ID: "a", Dir: harness.TempDir(t), YAML: `
+queues:
+  - name: q
+    fair_share: {storage: true}
+    history: 24h
+    steps: true
+    limits: {max_bytes: 1GiB}
+    storage: {journal_bytes: 1GiB, delayed_bytes: 1GiB, dead_letter_bytes: 256MiB, history_bytes: 256MiB, step_bytes: 256MiB}
+`}}
+	if err := os.Symlink(d.path, filepath.Join(d.settings.Dir, "jetstream")); err != nil {
+		t.Fatal(err)
+	}
+	return d
+}
+
+// fill takes all free space, as another program would, until free is called.
+func (d *smallDisk) fill() (free func()) {
+	d.t.Helper()
+	harness.LogFault(d.t, "full disk", "agent")
+	f, err := os.Create(filepath.Join(d.path, "filler"))
+	for err == nil {
+		_, err = f.Write(make([]byte, 1<<20))
+	}
+	if !errors.Is(err, syscall.ENOSPC) {
+		d.t.Fatal(err)
+	}
+	f.Close()
+	return func() { os.Remove(f.Name()) }
+}
+
+// randomText returns about n bytes that the store cannot compress much.
+func randomText(n int) string {
+	data := make([]byte, n*3/4)
+	rand.Read(data)
+	return base64.StdEncoding.EncodeToString(data)
+}
+
+func TestWorkResumesAfterAnotherProgramHasFilledTheDisk(t *testing.T) {
+	harness.Slow(t)
+	harness.Parallel(t)
+	d := newSmallDisk(t, 64)
+	a, jobs := harness.StartAgent(t, d.settings), harness.BatchJobs(100, "job", harness.BatchJob{})
+	a.Batch("q", jobs...)
+	free := d.fill()
+	a.TryPublish("q", randomText(100_000)) // fails on the disk, unless the agent has measured it already
+	awaitProblem(a, []string{"disk_failed", "store_full"}, "disk", "0 MiB free")
+	free()
+	wantRecovery(a, jobs)
+}
+
+func TestAnAgentThatStartsOnAFullDiskWaitsForRoom(t *testing.T) {
+	harness.Slow(t)
+	harness.Parallel(t)
+	d := newSmallDisk(t, 64)
+	a, jobs := harness.StartAgent(t, d.settings), harness.BatchJobs(100, "job", harness.BatchJob{})
+	a.Batch("q", jobs...)
+	a.Stop()
+	free := d.fill()
+	a = harness.StartAgent(t, d.settings)
+	awaitProblem(a, []string{"disk_failed"}, "disk", "0 MiB free")
+	_, refusal := a.TryPublish("q", "refused")
+	harness.Equal(t, "the reason of a refusal", refusal.Reason, "store_full")
+	free()
+	wantRecovery(a, jobs)
+}
+
+func TestAnImportIsRefusedBeforeItFillsTheDisk(t *testing.T) {
+	harness.Slow(t)
+	harness.Parallel(t)
+	d := newSmallDisk(t, 128)
+	a, payload := harness.StartAgent(t, d.settings), randomText(256<<10)
+	accepted := 0
+	for warned := false; ; accepted++ {
+		if _, refusal := a.TryPublish("q", payload); refusal != nil {
+			harness.Equal(t, "the reason", refusal.Reason, "store_full")
+			harness.WantText(t, refusal.Message, "disk")
+			harness.Equal(t, "a warning came first", warned, true)
+			break
+		}
+		warned = warned || a.HasWarning("New jobs will be refused")
+	}
+	a.Stop() // the server must be able to start with what is left
+	a = harness.StartAgent(t, d.settings)
+	for range accepted {
+		job := a.App("q").Hold(1)[0]
+		a.Step(job, "step", string(harness.OutputOf(10_000)))
+		harness.Equal(t, "the ack", a.SettleOne(job, api.Settlement{Result: api.Ack, Output: harness.OutputOf(10_000)}), api.StatusOK)
+	}
+	wantRecovery(a, nil)
+	harness.Equal(t, "a write has failed", strings.Contains(a.Stderr.String(), "no space left"), false)
+}
+
+// The free space does not show this fault, like a quota.
+func TestTheEmbeddedServerRestartsAfterAFailedWrite(t *testing.T) {
+	harness.Slow(t)
+	harness.Parallel(t)
+	needPrlimit(t)
+	probes := fmt.Sprint("127.0.0.1:", harness.FreePort(t))
+	a := harness.StartAgent(t, harness.Settings{Probes: probes, YAML: "queues: [{name: q}, {name: volatile, storage: {type: memory}}]"})
+	limitFiles := func(size string) {
+		if out, err := exec.Command("prlimit", "--fsize="+size+":", "--pid", strconv.Itoa(a.Cmd.Process.Pid)).CombinedOutput(); err != nil {
+			t.Fatalf("prlimit: %v: %s", err, out)
+		}
+	}
+	jobs := harness.BatchJobs(100, "job", harness.BatchJob{})
+	a.Batch("q", jobs...)
+	limitFiles("1")
+	harness.LogFault(t, "failed disk", "agent")
+	a.TryPublish("q", "unknown")
+	awaitProblem(a, []string{"disk_failed"}, "disk", "file too large", "by itself")
+	status, _, _ := harness.Probe(probes, "/readyz")
+	harness.Equal(t, "the readiness", status, http.StatusServiceUnavailable)
+
+	limitFiles("unlimited")
+	wantRecovery(a, jobs)
+	harness.Eventually(t, "the queue in memory exists again", harness.Timeout, func() bool {
+		_, refusal := a.TryPublish("volatile", "x")
+		return refusal == nil
+	})
+	a.App("volatile").Take(1, 1)
+}
