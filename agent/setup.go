@@ -60,6 +60,7 @@ func Recreate(ctx context.Context, cfg *config.Config, log hclog.Logger, queues 
 
 // setUp creates or updates the bucket and all streams of cfg through client. It implements [Setup] and [Recreate].
 func setUp(ctx context.Context, client *broker.Client, cfg *config.Config, log hclog.Logger) error {
+	client.Streams.OfferRefusedSizes = true // the operator may have added storage
 	survey := client.Streams.Survey(ctx, cfg.Queues)
 	defer survey.Close()
 	if err := survey.CheckDomains(ctx, cfg.Queues); err != nil {

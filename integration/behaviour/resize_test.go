@@ -2,6 +2,7 @@ package behaviour
 
 import (
 	"fmt"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -19,11 +20,16 @@ type resizedQueue struct {
 	server   *harness.NATSServer
 	js       jetstream.JetStream
 	revision int
+	replicas int
 }
 
 func startResized(t *testing.T, natsConfig, settings string) *resizedQueue {
 	server := harness.StartNATSWith(t, natsConfig)
-	q := &resizedQueue{t: t, server: server, js: server.JetStream()}
+	return (&resizedQueue{t: t, server: server, js: server.JetStream()}).start(settings)
+}
+
+// start deploys the queue for the first time, and runs a job.
+func (q *resizedQueue) start(settings string) *resizedQueue {
 	q.deploy(settings)
 	q.finish(1, 10)
 	return q
@@ -35,6 +41,12 @@ func (q *resizedQueue) deploy(settings string) {
 		q.Stop()
 	}
 	q.revision++
+	if q.replicas > 1 {
+		if !strings.Contains(settings, "storage: {") {
+			settings += ", storage: {}"
+		}
+		settings = strings.Replace(settings, "storage: {", fmt.Sprintf("storage: {replicas: %d, ", q.replicas), 1)
+	}
 	q.Agent = harness.StartAgent(q.t, harness.Settings{ID: fmt.Sprint("agent-", q.revision), NATS: q.server.URL,
 		YAML: fmt.Sprintf("queues: [{name: q, revision: %d, %s}]", q.revision, settings)})
 }
@@ -83,6 +95,15 @@ func (q *resizedQueue) awaitNoWarning(word string) {
 	harness.Eventually(q.t, "no warning with "+word, harness.Timeout, func() bool { return !q.HasWarning(word) })
 }
 
+// A resizeScenario tests a change of sizes. It gets the function that starts its queue.
+type resizeScenario func(t *testing.T, start func(settings string) *resizedQueue)
+
+func onOneServer(t *testing.T, scenario resizeScenario) {
+	harness.VirtualUnlessFullSize(t, func(t *testing.T) {
+		scenario(t, func(settings string) *resizedQueue { return startResized(t, "", settings) })
+	})
+}
+
 func TestResizeBeyondWhatNATSCanReserve(t *testing.T) {
 	for name, limit := range map[string]string{"server": "jetstream: {max_file_store: 64MB}", "account": accountWith("max_file: 64MB")} {
 		t.Run(name, func(t *testing.T) {
@@ -111,65 +132,67 @@ func TestResizeBeyondWhatNATSCanReserve(t *testing.T) {
 	}
 }
 
-func TestResizeBelowTheContents(t *testing.T) {
-	harness.VirtualUnlessFullSize(t, func(t *testing.T) {
-		const shared, sizes = "fair_share: {storage: true}, ", ", storage: {history_bytes: 1MiB, dead_letter_bytes: 1MiB}"
-		q := startResized(t, "", shared+"history: 1h")
-		q.finish(30, 60<<10)
-		q.reject(6)
-		oldest := q.info("FL_HISTORY_q").State.FirstSeq
-		for range 2 { // a restart changes nothing
-			q.deploy(shared + "history: 1h" + sizes)
-			q.awaitWarning("storage.history_bytes", "history.max_age")
-			q.awaitWarning("storage.dead_letter_bytes", "fairlead dead purge q")
-			q.reject(1)
-			harness.Equal(t, "the history's first sequence", q.info("FL_HISTORY_q").State.FirstSeq, oldest)
-		}
-		q.deploy(shared + "history: 5s" + sizes)
-		q.MustRun("dead", "purge", "q", "--yes")
-		q.awaitSize("FL_HISTORY_q", 1<<20)
-		q.awaitSize("FL_DEAD_q", 1<<20)
-		q.awaitNoWarning("_bytes")
-	})
+func TestResizeBelowTheContents(t *testing.T) { onOneServer(t, resizeBelowTheContents) }
+
+func resizeBelowTheContents(t *testing.T, start func(settings string) *resizedQueue) {
+	const shared, sizes = "fair_share: {storage: true}, ", ", storage: {history_bytes: 1MiB, dead_letter_bytes: 1MiB}"
+	q := start(shared + "history: 1h")
+	q.finish(30, 60<<10)
+	q.reject(6)
+	oldest := q.info("FL_HISTORY_q").State.FirstSeq
+	for range 2 { // a restart changes nothing
+		q.deploy(shared + "history: 1h" + sizes)
+		q.awaitWarning("storage.history_bytes", "history.max_age")
+		q.awaitWarning("storage.dead_letter_bytes", "fairlead dead purge q")
+		q.reject(1)
+		harness.Equal(t, "the history's first sequence", q.info("FL_HISTORY_q").State.FirstSeq, oldest)
+	}
+	q.deploy(shared + "history: 5s" + sizes)
+	q.MustRun("dead", "purge", "q", "--yes")
+	q.awaitSize("FL_HISTORY_q", 1<<20)
+	q.awaitSize("FL_DEAD_q", 1<<20)
+	q.awaitNoWarning("_bytes")
 }
 
 func TestResizeThatDropsHistoryOrRefusesJobsWarns(t *testing.T) {
-	harness.VirtualUnlessFullSize(t, func(t *testing.T) {
-		q := startResized(t, "", "history: 1h, storage: {history_bytes: 8MiB}")
-		q.finish(30, 60<<10)
-		for range 6 {
-			q.Publish("q", strings.Repeat("x", 200<<10))
-		}
-		q.deploy("history: 1h, limits: {max_bytes: 1MiB}, storage: {history_bytes: 1MiB}")
-		q.awaitSize("FL_HISTORY_q", 1<<20)
-		q.awaitWarning("storage.history_bytes", "dropped")
-		q.awaitWarning("limits.max_bytes", "full")
-		worker := q.App("q")
-		worker.Take(6, 6)
-		worker.Flush()
-		q.finish(1, 10)
-		q.awaitNoWarning("limits.max_bytes")
-	})
+	onOneServer(t, resizeThatDropsHistoryOrRefusesJobs)
 }
 
-func TestResizeByRemovingTheSetting(t *testing.T) {
-	harness.VirtualUnlessFullSize(t, func(t *testing.T) {
-		q := startResized(t, "", "history: 1h, steps: true, limits: {max_bytes: 8MiB}, "+
-			"storage: {journal_bytes: 8MiB, delayed_bytes: 8MiB, dead_letter_bytes: 8MiB, history_bytes: 8MiB, step_bytes: 8MiB}")
-		q.reject(1)
-		edited := q.info("FL_DEAD_q").Config
-		edited.MaxBytes = 9 << 20
-		if _, err := q.js.UpdateStream(t.Context(), edited); err != nil {
-			t.Fatal(err)
-		}
-		q.deploy("history: 1h, steps: true")
-		for _, stream := range []string{"FL_Q_q", "FL_J_q", "FL_DELAY_q", "FL_HISTORY_q", "FL_STEPS_q"} {
-			q.awaitSize(stream, -1)
-		}
-		q.awaitWarning("storage.dead_letter_bytes", "9 MiB")
-		table := strings.Join(strings.Fields(q.MustRun("queues", "q")), " ")
-		harness.WantText(t, table, "FL_DEAD_q 200.", "KiB 9.0 MiB 2% storage.dead_letter_bytes", "FL_DELAY_q 0 B no limit - storage.delayed_bytes")
-	})
+func resizeThatDropsHistoryOrRefusesJobs(t *testing.T, start func(settings string) *resizedQueue) {
+	q := start("history: 1h, storage: {history_bytes: 8MiB}")
+	q.finish(30, 60<<10)
+	for range 6 {
+		q.Publish("q", strings.Repeat("x", 200<<10))
+	}
+	q.deploy("history: 1h, limits: {max_bytes: 1MiB}, storage: {history_bytes: 1MiB}")
+	q.awaitSize("FL_HISTORY_q", 1<<20)
+	q.awaitWarning("storage.history_bytes", "dropped")
+	q.awaitWarning("limits.max_bytes", "full")
+	worker := q.App("q")
+	worker.Take(6, 6)
+	worker.Flush()
+	q.finish(1, 10)
+	q.awaitNoWarning("limits.max_bytes")
+}
+
+func TestResizeByRemovingTheSetting(t *testing.T) { onOneServer(t, resizeByRemovingTheSetting) }
+
+func resizeByRemovingTheSetting(t *testing.T, start func(settings string) *resizedQueue) {
+	q := start("history: 1h, steps: true, limits: {max_bytes: 8MiB}, " +
+		"storage: {journal_bytes: 8MiB, delayed_bytes: 8MiB, dead_letter_bytes: 8MiB, history_bytes: 8MiB, step_bytes: 8MiB}")
+	q.reject(1)
+	edited := q.info("FL_DEAD_q").Config
+	edited.MaxBytes = 9 << 20
+	if _, err := q.js.UpdateStream(t.Context(), edited); err != nil {
+		t.Fatal(err)
+	}
+	q.deploy("history: 1h, steps: true")
+	for _, stream := range []string{"FL_Q_q", "FL_J_q", "FL_DELAY_q", "FL_HISTORY_q", "FL_STEPS_q"} {
+		q.awaitSize(stream, -1)
+	}
+	q.awaitWarning("storage.dead_letter_bytes", "9 MiB")
+	table := strings.Join(strings.Fields(q.MustRun("queues", "q")), " ")
+	harness.WantText(t, table, "FL_DEAD_q 200.", "KiB 9.0 MiB 2% storage.dead_letter_bytes", "FL_DELAY_q 0 B no limit - storage.delayed_bytes")
 }
 
 func TestResizeAdviceForANewQueueThatDoesNotFit(t *testing.T) {
@@ -184,6 +207,77 @@ func TestResizeAdviceForANewQueueThatDoesNotFit(t *testing.T) {
 		q.deploy(strings.ReplaceAll(sizes, "1GiB", "512MiB"))
 		q.finish(1, 10)
 	})
+}
+
+func TestResizeAdviceNamesUnusedStreams(t *testing.T) {
+	harness.Virtually(t, func(t *testing.T) {
+		const sizes = "limits: {max_bytes: 32MiB}, storage: {journal_bytes: 8MiB}"
+		q := startResized(t, "jetstream: {max_file_store: 64MB}", "history: 1h, limits: {max_bytes: 32MiB}, storage: {journal_bytes: 8MiB, history_bytes: 4MiB}")
+		q.deploy(strings.Replace(sizes, "8MiB", "30MiB", 1))
+		q.awaitWarning("cannot reserve", "does not use them: FL_HISTORY_q (4 MiB, ", " messages). If no other app")
+		q.Stop()
+
+		renamed := harness.Settings{ID: "renamed", NATS: q.server.URL, YAML: "queues: [{name: renamed, " + sizes + "}]"}
+		q.Agent = harness.StartAgent(t, renamed)
+		q.awaitWarning("FL_Q_renamed cannot be set up", "does not use them: FL_Q_q (32 MiB, ", "FL_J_q (8 MiB, ", "FL_HISTORY_q", "nats stream rm")
+	})
+}
+
+// A server without max_file_store gets into this state if it restarts with less free disk.
+func TestAQueueServesWhileNATSRefusesEveryUpdate(t *testing.T) {
+	harness.Slow(t)
+	harness.Parallel(t)
+	const sizes = ", limits: {max_bytes: 32MiB}, storage: {history_bytes: 16MiB}"
+	q := startResized(t, accountWith("max_file: 64MB"), "history: 24h"+sizes)
+	limitTo := func(size string) {
+		limitAccount(q.server, size)
+		q.js = q.server.JetStream()
+	}
+	limitTo("20MB")
+	q.deploy("history: 48h" + sizes)
+	q.MustRun("wait")
+	q.finish(1, 10)
+	q.awaitWarning("FL_HISTORY_q keeps its old settings", "max_file_store")
+	harness.Equal(t, "the old age", q.info("FL_HISTORY_q").Config.MaxAge, 24*time.Hour)
+	_, stderr, code := harness.Command(t, nil, "setup", "--config", q.Dir+"/fairlead.yaml")
+	harness.Equal(t, "setup fails", code != 0, true)
+	harness.WantText(t, stderr, "FL_HISTORY_q keeps its old settings")
+
+	limitTo("64MB")
+	q.awaitNoWarning("FL_HISTORY_q")
+	harness.Equal(t, "the new age", q.info("FL_HISTORY_q").Config.MaxAge, 48*time.Hour)
+}
+
+// The queue would never get an event that is accepted meanwhile.
+func TestARefusedSubscriptionAcceptsNoEvents(t *testing.T) {
+	harness.Virtually(t, func(t *testing.T) {
+		const yaml = "events: {max_bytes: 16MiB}\nqueues: [{name: q, revision: %d, subscribe: [%s], limits: {max_bytes: 32MiB}}]"
+		server := harness.StartNATSWith(t, accountWith("max_file: 64MB"))
+		harness.StartAgent(t, harness.Settings{NATS: server.URL, YAML: fmt.Sprintf(yaml, 1, "old")}).Stop()
+		limitAccount(server, "20MB")
+		a := harness.StartAgent(t, harness.Settings{NATS: server.URL, YAML: fmt.Sprintf(yaml, 2, "old, new")})
+		_, stderr, code := harness.Command(t, a, "emit", "new", "x")
+		harness.Equal(t, "the event is refused", code != 0, true)
+		harness.WantText(t, stderr, "not set up yet", "FL_Q_q")
+	})
+}
+
+// limitAccount restarts a server that was configured by accountWith, and gives the account another storage limit.
+func limitAccount(server *harness.NATSServer, size string) {
+	server.Restart(func() {
+		if err := os.WriteFile(server.Flags[1], []byte(accountWith("max_file: "+size)), 0o600); err != nil {
+			server.T.Fatal(err)
+		}
+	})
+}
+
+func TestResizeIsNotNeededForAnEmbeddedServer(t *testing.T) {
+	harness.Parallel(t)
+	const huge = ", limits: {max_bytes: 500000GiB}, storage: {schedule_bytes: 500000GiB}}"
+	a := harness.StartAgent(t, harness.Settings{YAML: "queues: [{name: a" + huge + ", {name: q" + huge + "]"})
+	a.Publish("q", "x")
+	a.App("q").Take(1, 1)
+	a.MustRun("schedules", "set", "q", "nightly", "--cron", "0 3 * * *")
 }
 
 func TestResizeIsNotNeededForADevRun(t *testing.T) {

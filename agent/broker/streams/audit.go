@@ -55,7 +55,7 @@ func (s *Streams) audit(ctx context.Context, queue string, plans []plan) (proble
 			problems = append(problems, fmt.Sprintf("stream %s has only %d of %d replicas: run fairlead setup", p.name, have.Replicas, want))
 		}
 		if s.Fixed { // other agents learn this when they set the stream up
-			s.noteSize(p, stream.CachedInfo(), nil)
+			s.noteSize(ctx, p, stream.CachedInfo(), nil)
 		}
 		safe, lossy := p.withoutLossySettings(have)
 		if lossy == "" {

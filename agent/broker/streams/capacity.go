@@ -168,10 +168,10 @@ func (s *Streams) checkCapacity(ctx context.Context, a account, sample jetstream
 	const advice = "lower limits.max_bytes and the sizes in the queue's storage section, or raise the storage limit in NATS"
 	left := a.allowanceFor(sample)
 	if added > left.unreserved {
-		return fmt.Sprintf("the streams need %d more bytes of storage (%s), but the NATS account has only %d left: %s", added, sample.Storage, left.unreserved, advice)
+		return fmt.Sprintf("the streams need %d more bytes of storage (%s), but the NATS account has only %d left: %s", added, sample.Storage, left.unreserved, advice+s.describeUnused(ctx))
 	}
 	if beyond := added/left.copies - freed; (beyond > 0 || freed == 0) && refusedWith(s.probeReservation(ctx, sample, beyond), codeNoStorage, codeNoMemory) {
-		return fmt.Sprintf("the streams need %d more bytes of storage (%s), but the NATS server does not have that much: %s", added, sample.Storage, advice)
+		return fmt.Sprintf("the streams need %d more bytes of storage (%s), but the NATS server does not have that much: %s", added, sample.Storage, advice+s.describeUnused(ctx))
 	}
 	return ""
 }

@@ -24,6 +24,8 @@
 //     That size is chosen only once.
 //   - A stream keeps its old size while NATS cannot reserve the new one. A size below a stream's contents is postponed or
 //     reported, and a size that leaves the configuration is removed or reported. See [Streams.SizeWarnings].
+//   - A stream whose update NATS refuses serves with its old settings, unless the update subscribes it to events.
+//   - A size that a cluster has refused is taken back, and offered again only with [Streams.OfferRefusedSizes].
 //   - Sequence numbers never restart, even if a stream is deleted and created again.
 //   - A missing job stream is not created while the queue's journal records unfinished jobs, unless [Streams.Recreate]
 //     names the queue, [Streams.RecreateAll] is set, or the queue is stored in memory.
@@ -42,6 +44,7 @@
 //     may not purge the stream creates it without protecting messages that the server failed to load.
 //   - A stream that was purged and then deleted with the nats command can need [Streams.Recreate], although it held no
 //     jobs.
+//   - An identity that may not read the advisories of the JetStream API can miss that one replica has refused a size.
 //   - The replicas of the event stream are not monitored.
 //   - When a source's priority level or tenant key changes, messages that it copies at that moment can be copied twice.
 package streams

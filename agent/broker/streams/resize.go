@@ -5,6 +5,7 @@ import (
 	"errors"
 	"maps"
 	"reflect"
+	"slices"
 
 	"github.com/nats-io/nats.go/jetstream"
 
@@ -42,7 +43,7 @@ func hasChosenSize(c jetstream.StreamConfig) bool {
 // withSizeOf returns c with the size of another configuration, and with the metadata that describes that size.
 func withSizeOf(c, other jetstream.StreamConfig) jetstream.StreamConfig {
 	c.MaxBytes = other.MaxBytes
-	for _, key := range []string{defaultSizeKey, configuredSizeKey} {
+	for _, key := range []string{defaultSizeKey, configuredSizeKey, refusedSizeKey} {
 		setMetadata(&c, key, other.Metadata[key])
 	}
 	return c
@@ -63,23 +64,41 @@ func setMetadata(c *jetstream.StreamConfig, key, value string) {
 }
 
 // update gives an existing stream the wanted configuration. If the stream is too full for the wanted size, or NATS
-// cannot reserve it, the stream keeps its old size and gets the other settings. That is a warning, and not an error.
+// cannot reserve it, the stream keeps its old size and gets the other settings. If NATS refuses those too, the stream
+// stays as it is. Both are warnings, and not errors.
+//
+// The exception is a refused subscription. Agents would take it for set up, and accept events that the queue never gets.
 func (s *Streams) update(ctx context.Context, p plan, have *jetstream.StreamInfo, want jetstream.StreamConfig) error {
-	if p.mustPostpone(have, want.MaxBytes) {
-		want = withSizeOf(want, have.Config)
-	}
 	var refusal error
-	now, err := s.writeIfChanged(ctx, p, have, want)
+	switch {
+	case p.mustPostpone(have, want.MaxBytes):
+		want = withSizeOf(want, have.Config)
+	case hasRefused(have.Config, want.MaxBytes) && want.MaxBytes != have.Config.MaxBytes && !s.OfferRefusedSizes:
+		want, refusal = withSizeOf(want, have.Config), errRefusedBefore
+	case want.MaxBytes != have.Config.MaxBytes:
+		setMetadata(&want, refusedSizeKey, "")
+	}
+	now, err := s.offer(ctx, p, have, want)
 	if lacksRoom(err) && want.MaxBytes != have.Config.MaxBytes {
 		refusal = err
-		now, err = s.writeIfChanged(ctx, p, have, withSizeOf(want, have.Config))
+		now, err = s.keepOldSize(ctx, p, have, want)
+	}
+	if isLastingRefusal(err) && !addsSubscription(&have.Config, &want) {
+		s.noteRefusedUpdate(ctx, p, err)
+		return nil
 	}
 	if err != nil {
 		return p.size.explain(wire.Making(err), want.MaxBytes)
 	}
-	s.noteSize(p, now, refusal)
+	s.noteSize(ctx, p, now, refusal)
 	s.noteDropped(p, have, now)
 	return nil
+}
+
+// addsSubscription reports whether the wanted configuration subscribes a stream to other events than it has.
+func addsSubscription(have, want *jetstream.StreamConfig) bool {
+	old, wanted := subscriptionOf(have), subscriptionOf(want)
+	return wanted != nil && (old == nil || !slices.Equal(old.SubjectTransforms, wanted.SubjectTransforms))
 }
 
 // writeIfChanged updates a stream unless it has the wanted configuration, and returns its resulting info.
@@ -87,6 +106,11 @@ func (s *Streams) writeIfChanged(ctx context.Context, p plan, have *jetstream.St
 	if reflect.DeepEqual(have.Config, want) {
 		return have, nil
 	}
+	return s.write(ctx, p, have, want)
+}
+
+// write updates a stream, and returns its resulting info.
+func (s *Streams) write(ctx context.Context, p plan, have *jetstream.StreamInfo, want jetstream.StreamConfig) (*jetstream.StreamInfo, error) {
 	stream, err := s.writeWithSize(ctx, p, want, have, withConsumerLimitFallback(s.wire.UpdateStream))
 	if err != nil {
 		return nil, err
@@ -95,24 +119,27 @@ func (s *Streams) writeIfChanged(ctx context.Context, p plan, have *jetstream.St
 	return stream.CachedInfo(), nil
 }
 
-// RetrySizes tries again to give streams their configured sizes, and refreshes their warnings. It looks only at streams
-// that have a warning, and at no more than limit of them, starting with those that it has not seen for longest. If
-// s.Fixed is set, it changes no stream.
+// RetrySizes tries again to give streams their configured sizes, and any other settings that NATS has refused. It
+// refreshes their warnings. It looks only at streams that have a warning, and at no more than limit of them, starting
+// with those that it has not seen for longest. If s.Fixed is set, it changes no stream.
 //
-// It returns an error for each size that NATS still cannot reserve.
+// It returns an error for each size or update that NATS still refuses.
 func (s *Streams) RetrySizes(ctx context.Context, queues []config.Queue, bucket config.Coordination, limit int) error {
 	due := s.sizeNotes.oldest(limit)
 	if len(due) == 0 {
 		return nil
 	}
-	inUse := []plan{s.bucketPlan(bucket), s.eventPlan()}
-	for _, q := range queues {
-		inUse = append(append(inUse, s.requiredPlans(q)...), s.schedulePlan(q))
-	}
-	for _, p := range inUse {
+	retry := func(p plan, ensure func(context.Context, plan) error) {
 		if due[p.name] {
 			delete(due, p.name)
-			s.retrySize(ctx, p)
+			s.retryUpdate(ctx, p, ensure)
+		}
+	}
+	retry(s.bucketPlan(bucket), s.ensure)
+	retry(s.eventPlan(), s.ensure)
+	for _, q := range queues {
+		for _, p := range append(s.requiredPlans(q), s.schedulePlan(q)) {
+			retry(p, func(ctx context.Context, p plan) error { return s.ensureOf(ctx, q, p) })
 		}
 	}
 	for unused := range due {
@@ -121,16 +148,19 @@ func (s *Streams) RetrySizes(ctx context.Context, queues []config.Queue, bucket 
 	return s.sizeNotes.refusals()
 }
 
-// retrySize updates only the size of a stream. After an error, the existing warning remains.
-func (s *Streams) retrySize(ctx context.Context, p plan) {
+// retryUpdate updates only the size of a stream, unless NATS has refused a whole update, which ensure then repeats. It
+// creates no stream. After an error, the existing warning remains.
+func (s *Streams) retryUpdate(ctx context.Context, p plan, ensure func(context.Context, plan) error) {
 	stream, err := s.wire.Stream(ctx, p.name)
 	switch {
 	case errors.Is(err, jetstream.ErrStreamNotFound):
 		s.sizeNotes.set(p.name, sizeNote{})
 	case err != nil:
 	case s.Fixed:
-		s.noteSize(p, stream.CachedInfo(), nil)
-	case stream.CachedInfo().Config.MaxBytes != s.sizeNotes.limitOf(p.name):
+		s.noteSize(ctx, p, stream.CachedInfo(), nil)
+	case s.sizeNotes.of(p.name).problem == updateRefused:
+		_ = ensure(ctx, p)
+	case stream.CachedInfo().Config.MaxBytes != s.sizeNotes.of(p.name).limit:
 		s.sizeNotes.set(p.name, sizeNote{}) // somebody has set a size since, perhaps from a newer file
 	default:
 		have := stream.CachedInfo()

@@ -2,6 +2,7 @@ package streams
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -28,12 +29,14 @@ const (
 	sizeExceeded                 // the stream holds more than its size
 	sizeUnconfigured             // the stream has a size that the configuration does not give
 	sizeDropped                  // a lowered size has dropped messages
+	updateRefused                // NATS refuses to change the stream, even with its old size
 )
 
 // sizeNote is a warning about one stream's size.
 type sizeNote struct {
 	problem sizeProblem
 	text    string
+	unused  string    // follows text; see Streams.describeUnused
 	limit   int64     // the stream's size at that time
 	until   time.Time // the warning stays at least until then
 	seen    time.Time // when the stream was last looked at
@@ -64,11 +67,11 @@ func (n *sizeNotes) set(stream string, note sizeNote) (isNew bool) {
 	return note.problem != old.problem || note.problem == sizeDropped
 }
 
-// limitOf returns the size that a stream had when it got its warning.
-func (n *sizeNotes) limitOf(stream string) int64 {
+// of returns a stream's warning, or the zero note.
+func (n *sizeNotes) of(stream string) sizeNote {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return n.notes[stream].limit
+	return n.notes[stream]
 }
 
 // oldest returns up to limit streams that have a warning and were not looked at for longest. It marks them as seen.
@@ -93,18 +96,21 @@ func (n *sizeNotes) texts(match func(stream string, problem sizeProblem) bool) (
 	defer n.mu.Unlock()
 	for stream, note := range n.notes {
 		if match(stream, note.problem) {
-			texts = append(texts, note.text)
+			texts = append(texts, note.text+note.unused)
 		}
 	}
 	slices.Sort(texts)
 	return texts
 }
 
-// refusals returns an error for each size that NATS could not reserve.
+// refusals returns an error for each size that NATS could not reserve, and for each update that it has refused.
 func (n *sizeNotes) refusals() error {
 	var errs []error
 	for _, text := range n.texts(func(_ string, problem sizeProblem) bool { return problem == sizeRefused }) {
 		errs = append(errs, fmt.Errorf("a size %w: %s", ErrNotChanged, text))
+	}
+	for _, text := range n.texts(func(_ string, problem sizeProblem) bool { return problem == updateRefused }) {
+		errs = append(errs, fmt.Errorf("a stream %w: %s", ErrNotChanged, text))
 	}
 	return errors.Join(errs...)
 }
@@ -120,7 +126,7 @@ func (s *Streams) SizeWarnings(queue string) []string {
 
 // noteSize sets or clears the warning about a stream's size. refusal is the error with which NATS has just refused the
 // configured size, or nil.
-func (s *Streams) noteSize(p plan, info *jetstream.StreamInfo, refusal error) {
+func (s *Streams) noteSize(ctx context.Context, p plan, info *jetstream.StreamInfo, refusal error) {
 	want, _ := p.desiredConfig(info.Config)
 	limit, used, setting := info.Config.MaxBytes, int64(info.State.Bytes), p.size.setting
 	keeps := fmt.Sprintf("stream %s keeps its old size (%s) instead of %s (%s)", p.name, formatLimit(limit), setting, formatLimit(want.MaxBytes))
@@ -129,6 +135,10 @@ func (s *Streams) noteSize(p plan, info *jetstream.StreamInfo, refusal error) {
 	case refusal != nil:
 		note.problem = sizeRefused
 		note.text = fmt.Sprintf("%s, which NATS cannot reserve (%v): lower %s or other sizes, or raise the storage limit in NATS", keeps, refusal, setting)
+		if hasRefused(info.Config, want.MaxBytes) {
+			note.text += ", and then run fairlead setup"
+		}
+		note.unused = s.unusedFor(ctx, p.name, sizeRefused)
 	case p.mustPostpone(info, want.MaxBytes):
 		note.problem = sizePostponed
 		note.text = fmt.Sprintf("%s, because it holds %s. The new size can apply once the contents take at most half of it: raise the setting, or %s",
@@ -147,6 +157,25 @@ func (s *Streams) noteSize(p plan, info *jetstream.StreamInfo, refusal error) {
 	s.recordSizeNote(p.name, note)
 }
 
+// noteRefusedUpdate warns that a stream keeps all its old settings, because NATS has refused the update with err.
+func (s *Streams) noteRefusedUpdate(ctx context.Context, p plan, err error) {
+	note := sizeNote{problem: updateRefused, text: fmt.Sprintf("stream %s keeps its old settings, because NATS refuses to change them (%v)", p.name, err)}
+	if lacksRoom(err) {
+		note.text += ". The streams' sizes add up to more than NATS may store: raise max_file_store of the server, or the account's limit"
+		note.unused = s.unusedFor(ctx, p.name, updateRefused)
+	}
+	s.recordSizeNote(p.name, note)
+}
+
+// unusedFor describes the unused streams for a stream's warning. It lists the streams only when the problem is new,
+// because a warning is refreshed every few seconds, and can stay for months.
+func (s *Streams) unusedFor(ctx context.Context, stream string, problem sizeProblem) string {
+	if old := s.sizeNotes.of(stream); old.problem == problem {
+		return old.unused
+	}
+	return s.describeUnused(ctx)
+}
+
 // noteDropped warns if an update has lowered a stream's size below its contents, so that JetStream dropped messages.
 func (s *Streams) noteDropped(p plan, before, after *jetstream.StreamInfo) {
 	limit, used := after.Config.MaxBytes, int64(before.State.Bytes)
@@ -159,7 +188,7 @@ func (s *Streams) noteDropped(p plan, before, after *jetstream.StreamInfo) {
 
 func (s *Streams) recordSizeNote(stream string, note sizeNote) {
 	if s.sizeNotes.set(stream, note) {
-		s.log.Warn("a stream's size needs attention", "stream", stream, "problem", note.text)
+		s.log.Warn("a stream's size needs attention", "stream", stream, "problem", note.text+note.unused)
 	}
 }
 

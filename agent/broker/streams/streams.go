@@ -28,6 +28,9 @@ type Streams struct {
 	Recreate    []string
 	RecreateAll bool // like Recreate, for every queue
 
+	// OfferRefusedSizes makes an update try a size again although the cluster has refused it before.
+	OfferRefusedSizes bool
+
 	Coordination config.Coordination // the settings of the bucket that Check expects
 
 	Replicas Replicas // replica health, from the latest audits and other requests
@@ -53,8 +56,8 @@ func New(w *wire.Wire, n names.Names, log hclog.Logger) *Streams {
 
 // Ensure creates the streams that the queue's definition calls for, or updates them to match it. It skips the schedule
 // stream; see [Streams.EnsureSchedules]. It never deletes a stream that the queue no longer needs, such as the
-// dead-letter stream after dead letters were turned off. An existing stream that cannot get its new size keeps the old
-// one; see [Streams.SizeWarnings].
+// dead-letter stream after dead letters were turned off. An existing stream that cannot get its new size or settings
+// keeps the old ones; see [Streams.SizeWarnings].
 //
 // If this agent is not allowed to change streams (s.Fixed), Ensure only checks that the job stream and the journal
 // exist.
@@ -63,14 +66,7 @@ func (s *Streams) Ensure(ctx context.Context, q config.Queue) error {
 		return s.verifyExisting(ctx, q)
 	}
 	for _, p := range s.requiredPlans(q) {
-		if p.name == s.names.Stream(q.Name) && len(q.Subscribe) > 0 {
-			next, err := s.prepareSubscription(ctx)
-			if err != nil {
-				return err
-			}
-			p = s.queuePlanFromEvent(q, next)
-		}
-		if err := s.ensure(ctx, p); err != nil {
+		if err := s.ensureOf(ctx, q, p); err != nil {
 			return s.withSizesOfQueue(err, q)
 		}
 		if p.name == s.names.Journal(q.Name) {
@@ -78,6 +74,18 @@ func (s *Streams) Ensure(ctx context.Context, q config.Queue) error {
 		}
 	}
 	return nil
+}
+
+// ensureOf is like [Streams.ensure], for one of the streams of q. It also sets up the job stream's event subscription.
+func (s *Streams) ensureOf(ctx context.Context, q config.Queue, p plan) error {
+	if p.name == s.names.Stream(q.Name) && len(q.Subscribe) > 0 {
+		next, err := s.prepareSubscription(ctx)
+		if err != nil {
+			return err
+		}
+		p = s.queuePlanFromEvent(q, next)
+	}
+	return s.ensure(ctx, p)
 }
 
 // verifyExisting returns an error if a queue's job stream or journal is missing. It also records whether the job stream
@@ -156,6 +164,9 @@ func (p plan) desiredConfig(have jetstream.StreamConfig) (want jetstream.StreamC
 	if p.size.configured > 0 || !p.shared {
 		p.size.apply(&want)
 	}
+	if !p.shared && !hasRefused(have, want.MaxBytes) {
+		setMetadata(&want, refusedSizeKey, "")
+	}
 	return want, !reflect.DeepEqual(have, want)
 }
 
@@ -187,6 +198,9 @@ func (s *Streams) findOrCreate(ctx context.Context, p plan) (jetstream.Stream, e
 // ensure creates the stream of plan p if it is missing, and updates the stream if it differs from the plan.
 func (s *Streams) ensure(ctx context.Context, p plan) error {
 	stream, err := s.findOrCreate(ctx, p)
+	if lacksRoom(err) {
+		err = fmt.Errorf("%w%s", err, s.describeUnused(ctx))
+	}
 	if err != nil {
 		return fmt.Errorf("stream %s cannot be set up: %w", p.name, err)
 	}

@@ -166,7 +166,7 @@ func (v *Survey) Ensure(ctx context.Context, q config.Queue) error {
 	v.s.recordMismatch(q.Name, "")
 	for _, p := range v.s.requiredPlans(q) {
 		if info := v.awaitResult(p.name).info; info != nil {
-			v.s.noteSize(p, info, nil)
+			v.s.noteSize(ctx, p, info, nil)
 		}
 	}
 	return nil
