@@ -171,3 +171,45 @@ func wantAllEnded(a *harness.Agent, waiting []harness.BatchJob, accepted, acked 
 	}
 	a.T.Logf("accepted %d, acked %d, restored to run %d, dead letters %d", len(accepted), len(acked), len(ran), len(dead))
 }
+
+// This is the recipe of docs/durability.md.
+func TestGrowingToThreeServers(t *testing.T) {
+	harness.Slow(t)
+	harness.Parallel(t)
+	const queue = "queues: [{name: q, history: 1h, steps: true, limits: {max_bytes: 64MiB}, storage: {replicas: %d}}]"
+	c := harness.StartCluster(t)
+	for name, old := range map[string]string{"embedded": "", "single": harness.StartNATS(t).URL} {
+		t.Run(name, func(t *testing.T) {
+			a := harness.StartAgent(t, harness.Settings{NATS: old, YAML: fmt.Sprintf(queue, 1)})
+			done := a.Submit("done")
+			a.RunNext(api.Settlement{Result: api.Ack, Output: api.JSON(`"result"`)})
+			a.Submit("dead")
+			a.RunNext(api.Settlement{Result: api.Reject})
+			harness.Eventually(t, "the dead letter is stored", harness.Timeout, func() bool { return a.Queue("q").Dead == 1 })
+			a.Submit("delayed", api.HeaderDelay, "1h")
+			a.MustRun("schedules", "set", "q", "yearly", "--cron", "0 3 29 2 *")
+			waiting := harness.BatchJobs(100, "job", harness.BatchJob{})
+			a.Batch("q", waiting...)
+			a.Stop()
+
+			dir, cluster := harness.TempDir(t), harness.Settings{NATS: c.URL, YAML: fmt.Sprintf(queue, 3)}
+			a.MustRun("backup", "create", dir, "--config", configPath(a))
+			restoreWith(t, cluster, dir)
+			a = harness.StartAgent(t, cluster)
+			harness.Equal(t, "jobs that ran again", len(a.WantRun(waiting)), 0)
+			harness.Equal(t, "the result", string(a.JobBySeq(done.Seq).Output), `"result"`)
+			harness.Equal(t, "dead letters", len(a.Dead("q")), 1)
+			harness.Equal(t, "delayed jobs", len(harness.DelayedList(t, a, "q").Delayed), 1)
+			harness.WantText(t, a.MustRun("schedules", "list", "q"), "yearly")
+			a.Stop()
+
+			js := c.JetStream()
+			for stream := range js.ListStreams(t.Context()).Info() {
+				harness.Equal(t, "the replicas of "+stream.Config.Name, stream.Config.Replicas, 3)
+				if err := js.DeleteStream(t.Context(), stream.Config.Name); err != nil { // for the next case
+					t.Fatal(err)
+				}
+			}
+		})
+	}
+}
