@@ -141,6 +141,9 @@ func (a *Agent) Ready() error {
 	case !a.node.Settings().Readiness.Broker: // does not change while the agent runs
 		return nil
 	case !a.node.Client.Connected():
+		if failed, _ := a.node.Client.StorageProblems(""); failed != "" { // an embedded server waits for its disk
+			return errors.New(failed)
+		}
 		return errors.New("NATS cannot be reached (set readiness.broker: false to report ready even without NATS)")
 	case !node.IsClosed(a.reconciler.Ready()):
 		return errors.New("the queues are not set up in NATS yet; see the warnings in fairlead status")

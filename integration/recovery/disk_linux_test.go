@@ -1,8 +1,6 @@
 package recovery
 
 import (
-	"crypto/rand"
-	"encoding/base64"
 	"errors"
 	"fmt"
 	"net/http"
@@ -18,7 +16,7 @@ import (
 	"github.com/fairlead/fairlead/integration/internal/harness"
 )
 
-// A smallDisk is a tmpfs for the store of an embedded server. It is mounted in the namespaces of a process that the test
+// A smallDisk is a tmpfs of 64 MiB for an embedded server. It is mounted in the namespaces of a process that the test
 // owns, so it needs no root, and goes away with the test.
 type smallDisk struct {
 	t    *testing.T
@@ -27,10 +25,10 @@ type smallDisk struct {
 	settings harness.Settings
 }
 
-func newSmallDisk(t *testing.T, mib int) *smallDisk {
+func newSmallDisk(t *testing.T) *smallDisk {
 	t.Helper()
 	mountPoint := harness.TempDir(t)
-	mount := fmt.Sprintf("mount -t tmpfs -o size=%dm none %s", mib, mountPoint)
+	mount := "mount -t tmpfs -o size=64m none " + mountPoint
 	if out, err := exec.Command("unshare", "-Urm", "sh", "-c", mount).CombinedOutput(); err != nil {
 		t.Skipf("this system allows no private tmpfs: %v: %s", err, out)
 	}
@@ -43,7 +41,7 @@ queues:
     history: 24h
     steps: true
     limits: {max_bytes: 1GiB}
-    storage: {journal_bytes: 1GiB, delayed_bytes: 1GiB, dead_letter_bytes: 256MiB, history_bytes: 256MiB, step_bytes: 256MiB}
+    storage: {compression: none, journal_bytes: 1GiB, delayed_bytes: 1GiB, dead_letter_bytes: 256MiB, history_bytes: 256MiB, step_bytes: 256MiB}
 `}}
 	if err := os.Symlink(d.path, filepath.Join(d.settings.Dir, "jetstream")); err != nil {
 		t.Fatal(err)
@@ -66,21 +64,14 @@ func (d *smallDisk) fill() (free func()) {
 	return func() { os.Remove(f.Name()) }
 }
 
-// randomText returns about n bytes that the store cannot compress much.
-func randomText(n int) string {
-	data := make([]byte, n*3/4)
-	rand.Read(data)
-	return base64.StdEncoding.EncodeToString(data)
-}
-
 func TestWorkResumesAfterAnotherProgramHasFilledTheDisk(t *testing.T) {
 	harness.Slow(t)
 	harness.Parallel(t)
-	d := newSmallDisk(t, 64)
+	d := newSmallDisk(t)
 	a, jobs := harness.StartAgent(t, d.settings), harness.BatchJobs(100, "job", harness.BatchJob{})
 	a.Batch("q", jobs...)
 	free := d.fill()
-	a.TryPublish("q", randomText(100_000)) // fails on the disk, unless the agent has measured it already
+	a.TryPublish("q", strings.Repeat("x", 100_000)) // fails on the disk, unless the agent has measured it already
 	awaitProblem(a, []string{"disk_failed", "store_full"}, "disk", "0 MiB free")
 	free()
 	wantRecovery(a, jobs)
@@ -89,7 +80,7 @@ func TestWorkResumesAfterAnotherProgramHasFilledTheDisk(t *testing.T) {
 func TestAnAgentThatStartsOnAFullDiskWaitsForRoom(t *testing.T) {
 	harness.Slow(t)
 	harness.Parallel(t)
-	d := newSmallDisk(t, 64)
+	d := newSmallDisk(t)
 	a, jobs := harness.StartAgent(t, d.settings), harness.BatchJobs(100, "job", harness.BatchJob{})
 	a.Batch("q", jobs...)
 	a.Stop()
@@ -105,8 +96,8 @@ func TestAnAgentThatStartsOnAFullDiskWaitsForRoom(t *testing.T) {
 func TestAnImportIsRefusedBeforeItFillsTheDisk(t *testing.T) {
 	harness.Slow(t)
 	harness.Parallel(t)
-	d := newSmallDisk(t, 128)
-	a, payload := harness.StartAgent(t, d.settings), randomText(256<<10)
+	d := newSmallDisk(t)
+	a, payload := harness.StartAgent(t, d.settings), strings.Repeat("x", 512<<10)
 	accepted := 0
 	for warned := false; ; accepted++ {
 		if _, refusal := a.TryPublish("q", payload); refusal != nil {
@@ -146,8 +137,9 @@ func TestTheEmbeddedServerRestartsAfterAFailedWrite(t *testing.T) {
 	harness.LogFault(t, "failed disk", "agent")
 	a.TryPublish("q", "unknown")
 	awaitProblem(a, []string{"disk_failed"}, "disk", "file too large", "by itself")
-	status, _, _ := harness.Probe(probes, "/readyz")
+	status, reason, _ := harness.Probe(probes, "/readyz")
 	harness.Equal(t, "the readiness", status, http.StatusServiceUnavailable)
+	harness.WantText(t, reason, "disk")
 
 	limitFiles("unlimited")
 	wantRecovery(a, jobs)
