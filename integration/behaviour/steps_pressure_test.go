@@ -74,8 +74,8 @@ func TestAQueueWithSizesDrainsWhenAnotherStreamFillsNATS(t *testing.T) {
 	for name, idle := range map[string]time.Duration{"at once": 0, "after an idle time": 3 * sweepTime} {
 		harness.RunVirtually(t, name, func(t *testing.T) {
 			const jobs = 40
-			q := harness.StartTrackedOn(t, harness.StartNATSWith(t, "jetstream {max_file_store: 16MB}\n"),
-				"steps: {max_bytes: 128KiB}, limits: {max_bytes: 4MiB}, storage: {step_bytes: 8MiB}")
+			q := harness.StartTrackedOn(t, harness.StartNATSWith(t, "jetstream {max_file_store: 24MB}\n"),
+				"steps: true, limits: {max_bytes: 4MiB}, storage: {step_bytes: 16MiB}")
 			js := q.JetStream()
 			if _, err := js.CreateStream(t.Context(), jetstream.StreamConfig{Name: "OTHER"}); err != nil {
 				t.Fatal(err)

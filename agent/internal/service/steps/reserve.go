@@ -17,7 +17,7 @@ const (
 	maxReserve    = 4 << 20
 	reserveMargin = 128 << 10
 	// A reserve that is kept for good may take one part in keptReserveDivisor of the stream.
-	keptReserveDivisor = 32
+	keptReserveDivisor = 64
 	// An agent checks the reserve once it has written reserveAfterBytes since the last check, but at most once per
 	// reserveCheckInterval. So a queue that is hardly used needs none. messageOverhead is counted for each write.
 	reserveAfterBytes    = 256 << 10
@@ -51,17 +51,20 @@ type reserve struct {
 // reserveSize returns the size of the queue's reserve in bytes. Streams with a size need it too: NATS counts their sizes
 // only when it creates or changes a stream, and lets a stream without a size take all the space.
 func reserveSize(def *config.Queue) int64 {
-	size := min(def.Steps.MaxBytes, maxReserve) + reserveMargin
-	if limit := def.Storage.StepBytes; limit > 0 {
-		return min(size, limit/8)
+	size, limit := min(def.Steps.MaxBytes, maxReserve)+reserveMargin, def.Storage.StepBytes
+	switch {
+	case limit == 0:
+		return size
+	case keepsReserve(def):
+		return min(size, limit/keptReserveDivisor)
 	}
-	return size
+	return min(size, limit/8)
 }
 
 // keepsReserve reports whether the queue has its reserve from its first job on, also while it is idle. Its own jobs
-// cannot fill NATS, so nothing announces when another stream does. A small stream of steps cannot spare the space.
+// cannot fill NATS, and nothing announces when another stream does.
 func keepsReserve(def *config.Queue) bool {
-	return def.Limits.MaxBytes > 0 && def.Storage.StepBytes >= keptReserveDivisor*reserveSize(def)
+	return def.Limits.MaxBytes > 0 && def.Storage.StepBytes > 0
 }
 
 // admit counts a write of the given size, and checks the reserve if that is due. It returns an error that wraps
