@@ -149,6 +149,7 @@ func (a *Agent) start(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	a.openStoreSocket(client)
 	hooks := node.Hooks{Duplicate: a.fail, Reconnected: a.reconciler.Reconnected, DefinitionsChanged: a.reconciler.DefinitionsChanged}
 	if err := a.node.Join(client, started, hooks); err != nil {
 		return err
@@ -275,6 +276,7 @@ func (a *Agent) shutDown(ctx context.Context) error {
 	// Return the jobs that were still on their way to an app during the first ReturnAll.
 	errs = append(errs, a.node.ReturnAll(ctx))
 	a.node.Book.Close()
+	a.servers.store.close()
 	errs = append(errs, a.node.Leave(ctx))
 	// The probes stop last, so that /livez succeeds for as long as the process is alive.
 	errs = append(errs, a.servers.stopProbes(ctx))

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"syscall"
 
 	"github.com/hashicorp/go-hclog"
 
@@ -24,16 +25,41 @@ type BackupSummary = backup.Summary
 // If the error is nil, the backup holds everything that was accepted before the backup began. If CreateBackup cannot
 // verify this, it still finishes writing the backup, and returns the summary together with an error that says so.
 func CreateBackup(ctx context.Context, cfg *config.Config, dir string, progress func(line string)) (BackupSummary, error) {
+	var running serverDialer
 	if e := cfg.NATS.Embedded; e != nil && embedded.InUse(e.StoreDir) {
-		_, port, _ := net.SplitHostPort(e.Listen)
-		if port == "" || port == "0" {
-			return BackupSummary{}, fmt.Errorf("an agent is using the store %s, and the backup cannot connect to its embedded NATS server: set nats.embedded.listen, or stop the agent", e.StoreDir)
+		var err error
+		if running, err = reachRunningServer(*e); err != nil {
+			return BackupSummary{}, err
 		}
 		remote := *cfg
-		remote.NATS.Embedded, remote.NATS.URLs = nil, config.URLs{"nats://" + localAddress(e.Listen)}
+		remote.NATS.Embedded = nil
 		cfg = &remote
 	}
-	return withInstallation(ctx, cfg, progress, "--backup", func(in *backup.Installation) (BackupSummary, error) { return in.Create(ctx, dir) })
+	client, err := connectOnce(ctx, cfg, hclog.NewNullLogger(), running)
+	if err != nil {
+		return BackupSummary{}, err
+	}
+	defer client.Close()
+	summary, err := backup.New(client.Wire(), client.Streams, cfg, progress).Create(ctx, dir)
+	return summary, adviseOnPermissions(err, "--backup")
+}
+
+// reachRunningServer returns a dialer for the embedded server of a running agent. It prefers the store's socket. The
+// server's port is the fallback for an agent that has no such socket, such as an older one.
+func reachRunningServer(e config.Embedded) (serverDialer, error) {
+	path := storeSocketPath(e.StoreDir)
+	conn, err := net.Dial("unix", path)
+	if err == nil {
+		conn.Close()
+		return socketDialer{"unix", path}, nil
+	}
+	if _, port, _ := net.SplitHostPort(e.Listen); port != "" && port != "0" {
+		return socketDialer{"tcp", localAddress(e.Listen)}, nil
+	}
+	if errors.Is(err, syscall.EINVAL) {
+		err = errors.New("the path of store_dir is too long for a socket")
+	}
+	return nil, fmt.Errorf("the store %s is in use, and the backup cannot connect to its embedded NATS server (%w): restart the agent if it is older than this command, or set nats.embedded.listen, or stop the agent", e.StoreDir, err)
 }
 
 // localAddress returns the address to dial to reach a local listener. It replaces an empty or wildcard host with
@@ -64,21 +90,21 @@ func RestoreBackup(ctx context.Context, cfg *config.Config, dir string, replace 
 	if e := cfg.NATS.Embedded; e != nil && embedded.InUse(e.StoreDir) {
 		return BackupSummary{}, fmt.Errorf("an agent is using the store %s: stop the agent before you restore; nothing was changed", e.StoreDir)
 	}
-	return withInstallation(ctx, cfg, progress, "--restore", func(in *backup.Installation) (BackupSummary, error) { return in.Restore(ctx, verified, replace) })
-}
-
-// withInstallation connects to NATS, runs one backup or restore operation, and disconnects. If NATS denies a
-// permission, the error tells the operator to run "fairlead permissions" with the given flag, such as --backup.
-func withInstallation(ctx context.Context, cfg *config.Config, progress func(string), flag string, operation func(*backup.Installation) (BackupSummary, error)) (BackupSummary, error) {
-	client, err := connectOnce(ctx, cfg, hclog.NewNullLogger())
+	client, err := connectOnce(ctx, cfg, hclog.NewNullLogger(), nil)
 	if err != nil {
 		return BackupSummary{}, err
 	}
 	defer client.Close()
-	summary, err := operation(backup.New(client.Wire(), client.Streams, cfg, progress))
+	summary, err := backup.New(client.Wire(), client.Streams, cfg, progress).Restore(ctx, verified, replace)
+	return summary, adviseOnPermissions(err, "--restore")
+}
+
+// adviseOnPermissions returns err, unless NATS has denied a permission. The error then tells the operator to run
+// "fairlead permissions" with the given flag, such as --backup.
+func adviseOnPermissions(err error, flag string) error {
 	if refusal, ok := errors.AsType[*wire.NotPermittedError](err); ok {
 		bare := wire.NotPermittedError{Direction: refusal.Direction, Subject: refusal.Subject} // without the advice for agents
-		err = fmt.Errorf("%s; \"fairlead permissions %s\" lists the permissions that the configured queues need", bare.Sentence(), flag)
+		return fmt.Errorf("%s; \"fairlead permissions %s\" lists the permissions that the configured queues need", bare.Sentence(), flag)
 	}
-	return summary, err
+	return err
 }

@@ -17,12 +17,17 @@ import (
 )
 
 // connectOnce connects to NATS for a one-off command. Unlike an agent, it gives up if NATS is unreachable for five
-// seconds.
-func connectOnce(ctx context.Context, cfg *config.Config, log hclog.Logger) (*broker.Client, error) {
+// seconds. If running is not nil, it connects through it instead of dialing cfg's servers.
+func connectOnce(ctx context.Context, cfg *config.Config, log hclog.Logger, running serverDialer) (*broker.Client, error) {
+	if e := cfg.NATS.Embedded; e != nil {
+		if err := checkStoreOwner(e.StoreDir); err != nil {
+			return nil, err
+		}
+	}
 	began := time.Now()
 	connectCtx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
-	client, err := broker.Connect(connectCtx, broker.Options{NATS: cfg.NATS, Bucket: cfg.Coordination.Bucket, Agent: cfg.Agent.ID, Queues: cfg.Queues, Logger: log})
+	client, err := broker.Connect(connectCtx, broker.Options{NATS: cfg.NATS, Bucket: cfg.Coordination.Bucket, Agent: cfg.Agent.ID, Queues: cfg.Queues, Logger: log, InProcess: running})
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrBroker, err)
 	}
@@ -49,7 +54,7 @@ func Setup(ctx context.Context, cfg *config.Config, log hclog.Logger) error {
 // unfinished jobs. Such a queue continues with the jobs that the server can still load, or with none. Existing streams
 // are never emptied.
 func Recreate(ctx context.Context, cfg *config.Config, log hclog.Logger, queues []string) error {
-	client, err := connectOnce(ctx, cfg, log)
+	client, err := connectOnce(ctx, cfg, log, nil)
 	if err != nil {
 		return err
 	}
@@ -107,7 +112,7 @@ func setUp(ctx context.Context, client *broker.Client, cfg *config.Config, log h
 // If the NATS user has only the permissions for [Setup], Check tests those and adds a warning. The error wraps
 // [ErrBroker] if NATS is unreachable.
 func Check(ctx context.Context, cfg *config.Config) (problems, warnings []string, err error) {
-	client, err := connectOnce(ctx, cfg, hclog.NewNullLogger())
+	client, err := connectOnce(ctx, cfg, hclog.NewNullLogger(), nil)
 	if err != nil {
 		return nil, nil, err
 	}

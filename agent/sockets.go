@@ -22,6 +22,7 @@ type servers struct {
 	probes            *tcp.Server       // nil if the probes are disabled
 	dashboardListener net.Listener      // nil if the dashboard is disabled
 	dashboard         *dashboard.Server // nil until serve is called
+	store             *storeSocket      // nil without an embedded server
 	serving           chan struct{}     // closed when the sockets answer
 }
 

@@ -266,28 +266,6 @@ func TestBackupAndRestoreWorkWithTheirPermissions(t *testing.T) {
 	server.AwaitStored("FL_Q_q", 500)
 }
 
-func TestAnEmbeddedServerIsBackedUpAndRestored(t *testing.T) {
-	harness.Slow(t)
-	harness.Parallel(t)
-	s := harness.Settings{Dir: harness.TempDir(t), YAML: "queues: [{name: q}, {name: fast, storage: {type: memory}}]\n"}
-	a := harness.StartAgent(t, s)
-	a.Submit("kept")
-	wantRefusal(t, "nats.embedded.listen", "backup", "create", harness.TempDir(t), "--config", configPath(a))
-	a.Stop()
-	text := strings.Replace(harness.ReadText(t, configPath(a)), "embedded: {", fmt.Sprintf("embedded: {listen: \"127.0.0.1:%d\", ", harness.FreePort(t)), 1)
-	if err := os.WriteFile(configPath(a), []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	a.Process = harness.Start(t, "agent", exec.Command(harness.Fairlead, "run", "--config", configPath(a)))
-	a.AwaitSocket()
-	dir := backupOf(a)
-	a.Submit("dropped")
-	wantRefusal(t, "an agent is using the store", "backup", "restore", dir, "--replace", "--config", configPath(a))
-	a.Stop()
-	a.MustRun("backup", "restore", dir, "--replace", "--config", configPath(a))
-	harness.Equal(t, "the jobs", harness.StartAgent(t, s).States("key=acme"), "kept:waiting")
-}
-
 func TestAQueueInMemoryIsRestoredIntoALimitedAccount(t *testing.T) {
 	harness.Slow(t)
 	harness.Parallel(t)

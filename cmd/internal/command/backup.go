@@ -44,7 +44,8 @@ few seconds. If the backup may still be incomplete, the command keeps the folder
 exits with 1.
 
 DIR must be a new folder, an empty folder, or the folder of an interrupted backup. "fairlead
-permissions --backup" lists the NATS permissions that this command needs.`,
+permissions --backup" lists the NATS permissions that this command needs. For an embedded server, run
+the command on the agent's host, as the agent's user.`,
 		Example: `  fairlead backup create backups/monday --config fairlead.yaml`,
 		Args:    cobra.ExactArgs(1),
 	}
