@@ -164,3 +164,12 @@ func openTerminal(t *testing.T) (terminal, keyboard *os.File) {
 	}
 	return terminal, keyboard
 }
+
+// The packaged unit passes --no-setup, whichever server the file names.
+func TestAnEmbeddedServerIsSetUpDespiteNoSetup(t *testing.T) {
+	harness.Parallel(t)
+	file := configFile(t, "nats: {embedded: {store_dir: "+harness.TempDir(t)+"}}\nqueues: [{name: q}]")
+	_, stderr, code := harness.Command(t, nil, "run", "--config", file, "--no-setup", "--", harness.Fairlead, "publish", "q", "x")
+	harness.Equal(t, "exit code", code, 0)
+	harness.WantText(t, stderr, "--no-setup applies only to an external NATS server")
+}

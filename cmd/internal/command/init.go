@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"regexp"
 
 	"github.com/spf13/cobra"
 )
@@ -15,9 +16,22 @@ import (
 //go:embed starter.yaml
 var starterConfig string
 
+// natsSection matches the nats section of starterConfig.
+var natsSection = regexp.MustCompile(`(?m)^nats:\n(  .*\n)+`)
+
+// embeddedSections replaces natsSection under --embedded. The .deb and .rpm packages write their file that way, so the
+// folder is the one that deploy/systemd/fairlead.service provides.
+const embeddedSections = `nats:
+  embedded:                          # a NATS server inside the agent, for one host
+    store_dir: /var/lib/fairlead     # the agent's user must be able to write here
+    sync_interval: always            # a confirmed job survives a power cut
+
+log: {format: text}
+`
+
 func (a *app) initCommand() *cobra.Command {
 	command := &cobra.Command{
-		Use:   "init [--config FILE]",
+		Use:   "init [--embedded] [--config FILE]",
 		Short: "Write a configuration file with the recommended settings",
 		Long: `Write a short configuration file with comments. The file defines one queue whose workers and storage
 are shared fairly between tenants. The queue has three priority levels, steps, and a history of
@@ -25,17 +39,26 @@ ended jobs. Retries last about a day, and a job of a new kind waits up to 15 min
 that knows it. When dead letters fill their room, the oldest are dropped.
 
 The sizes need a NATS server with 4 GiB of storage for each queue. Lower them for a smaller server.
-On a cluster, also set storage.replicas. An existing file is never overwritten.`,
+On a cluster, also set storage.replicas. An existing file is never overwritten.
+
+With --embedded, the agent needs no NATS server. It stores the jobs in /var/lib/fairlead, and syncs
+every write. The Debian and RPM packages install this file. See docs/one-host.md.`,
 		Example: `  fairlead init
+  fairlead init --embedded
   fairlead init --config config/fairlead.yaml`,
 		Args: cobra.NoArgs,
 	}
 	path := command.Flags().String("config", "fairlead.yaml", "the file to write")
+	embedded := command.Flags().Bool("embedded", false, "store the jobs on this host, in a NATS server inside the agent")
 	command.RunE = func(*cobra.Command, []string) error {
 		if *path == "" {
 			return usagef("give a configuration file with --config FILE")
 		}
-		if err := createFile(*path, starterConfig); err != nil {
+		text := starterConfig
+		if *embedded {
+			text = natsSection.ReplaceAllLiteralString(text, embeddedSections)
+		}
+		if err := createFile(*path, text); err != nil {
 			return err
 		}
 		_, err := fmt.Fprintf(a.stdout, "wrote %s; try it with: %s run --dev --config %s\n", *path, selfCommand(), shellQuote(*path))

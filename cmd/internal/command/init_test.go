@@ -3,6 +3,7 @@ package command
 import (
 	"fmt"
 	"os"
+	"reflect"
 	"strings"
 	"testing"
 	"time"
@@ -68,5 +69,27 @@ func TestInitLetsJobsOutlastADeployAndADayOfFailures(t *testing.T) {
 	}
 	if total.Round(time.Hour) != 24*time.Hour || q.UnknownKindGrace != 15*time.Minute {
 		t.Errorf("retries last %v, and the grace %v", total, q.UnknownKindGrace)
+	}
+}
+
+func TestInitEmbeddedDiffersOnlyInItsServerAndItsLog(t *testing.T) {
+	t.Chdir(t.TempDir())
+	s := newShell(t, nil)
+	s.mustRun(0, "init", "--embedded")
+	got, warnings, err := config.Load("fairlead.yaml")
+	if err != nil || len(warnings) > 0 {
+		t.Fatal(err, warnings)
+	}
+	if e := got.NATS.Embedded; e == nil || e.StoreDir != "/var/lib/fairlead" || e.SyncInterval != config.SyncAlways || e.Listen != "" {
+		t.Errorf("the server is %+v", e)
+	}
+	want, _, err := config.Parse("fairlead.yaml", []byte(starterConfig), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	want.Agent.ID, want.Agent.MadeUp = got.Agent.ID, true
+	want.NATS.URLs, want.NATS.Embedded, want.Log.Format = nil, got.NATS.Embedded, "text"
+	if !reflect.DeepEqual(got, want) {
+		t.Errorf("the file means\n%+v, want\n%+v", got, want)
 	}
 }
