@@ -16,11 +16,13 @@ config:
   #   - name: orders
   #     priority_levels: [high, medium, low]
   #     fair_share: {storage: true}
+  #     history: 24h
   #     retry: {max_attempts: 12, backoff: [5s, 15s, 1m, 5m, 15m, 30m, 1h, 2h, 4h, 8h]}
   #     unknown_kind_grace: 15m
+  #     steps: true
   #     dead_letters: {overflow: ring}
   #     limits: {max_bytes: 1GiB}
-  #     storage: {journal_bytes: 1GiB, delayed_bytes: 1GiB, dead_letter_bytes: 256MiB}
+  #     storage: {journal_bytes: 1GiB, delayed_bytes: 1GiB, dead_letter_bytes: 256MiB, history_bytes: 256MiB, step_bytes: 256MiB}
   queues: []
 
 # How long workers may take to finish their jobs when their pod stops. It sets drain_timeout, the hook and the grace period.

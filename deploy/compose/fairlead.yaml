@@ -12,8 +12,10 @@ queues:
   - name: orders              # the app's CAPSULE in compose.yaml
     priority_levels: [high, medium, low]
     fair_share: {storage: true}
+    history: 24h
     retry: {max_attempts: 12, backoff: [5s, 15s, 1m, 5m, 15m, 30m, 1h, 2h, 4h, 8h]}
     unknown_kind_grace: 15m
+    steps: true
     dead_letters: {overflow: ring}
     limits: {max_bytes: 1GiB}   # NATS reserves each size. One tenant can use about half of it
     storage:
