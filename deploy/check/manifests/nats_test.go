@@ -36,8 +36,8 @@ func TestNATSTakesTheConfiguration(t *testing.T) {
 	must(t, passwords, natsServer, "-t", "-c", serverFiles(t))
 }
 
-// The server itself says whether it has understood the setting.
-func TestSingleServersSyncEveryWrite(t *testing.T) {
+// The server itself says whether it has understood the settings.
+func TestSingleServersSyncEveryWriteAndHaveAFixedCapacity(t *testing.T) {
 	for _, file := range []string{"compose/nats.conf", "systemd/nats.conf"} {
 		t.Run(file, func(t *testing.T) {
 			dir, monitor := t.TempDir(), fmt.Sprint(freePort(t))
@@ -45,15 +45,18 @@ func TestSingleServersSyncEveryWrite(t *testing.T) {
 			write(t, dir, "accounts.conf", "")
 			goes(t, passwords, natsServer,
 				"-c", write(t, dir, "nats.conf", local.Replace(read(t, file))), "-a", "127.0.0.1", "-p", "-1", "-m", monitor)
+			var state struct{ Config map[string]any }
 			eventually(t, "the server reports sync_always", func() bool {
 				answer, err := http.Get("http://127.0.0.1:" + monitor + "/jsz")
 				if err != nil {
 					return false
 				}
 				defer answer.Body.Close()
-				var state struct{ Config map[string]any }
 				return json.NewDecoder(answer.Body).Decode(&state) == nil && state.Config["sync_always"] == true
 			})
+			if capacity := state.Config["max_storage"]; capacity != float64(20<<30) {
+				t.Errorf("the capacity is %v bytes, want 20 GiB whatever the disk has free", capacity)
+			}
 		})
 	}
 }
