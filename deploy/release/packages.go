@@ -51,8 +51,13 @@ func (r *release) packageInfo(p platform) *nfpm.Info {
 			Contents: files.Contents{
 				file(r.binary(p), "/usr/bin/fairlead", "", 0o755),
 				file(systemd("fairlead.service"), "/usr/lib/systemd/system/fairlead.service", "", 0o644),
+				file(systemd("fairlead-backup.service"), "/usr/lib/systemd/system/fairlead-backup.service", "", 0o644),
+				file(systemd("fairlead-backup.timer"), "/usr/lib/systemd/system/fairlead-backup.timer", "", 0o644),
+				file(systemd("backup.sh"), "/usr/lib/fairlead/backup", "", 0o755),
 				file(systemd("fairlead.sysusers"), "/usr/lib/sysusers.d/fairlead.conf", "", 0o644),
-				file(systemd("fairlead.yaml"), "/etc/fairlead/fairlead.yaml", files.TypeConfigNoReplace, 0o644),
+				file("", "/etc/fairlead", files.TypeDir, 0o755),
+				// installed.sh writes this file. Unless the new rpm owns it, an upgrade from 0.8.0 removes it.
+				file("", "/etc/fairlead/fairlead.yaml", files.TypeRPMGhost, 0o644),
 				file(filepath.Join(r.source, "LICENSE"), "/usr/share/doc/fairlead/copyright", "", 0o644),
 			},
 			Scripts: nfpm.Scripts{PostInstall: systemd("installed.sh"), PreRemove: systemd("removing.sh"), PostRemove: systemd("removed.sh")},

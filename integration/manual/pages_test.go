@@ -134,6 +134,8 @@ func read(t *testing.T, p *page) {
 			if err := os.CopyFS(filepath.Join(r.dir, "clients/ruby"), os.DirFS("../../clients/ruby")); err != nil {
 				t.Fatal(err)
 			}
+		case "systemd":
+			return // deploy/check/release types such a page, as root on a host of its own
 		case "examples":
 			if err := os.CopyFS(filepath.Join(r.dir, "examples"), os.DirFS("../../examples")); err != nil {
 				t.Fatal(err)

@@ -15,16 +15,8 @@ func TestSystemdTakesTheUnit(t *testing.T) {
 	if err != nil {
 		t.Skip("there is no systemd-analyze here")
 	}
-	version := regexp.MustCompile(`systemd (\d+)`).FindStringSubmatch(must(t, nil, analyze, "--version"))
-	release, err := strconv.Atoi(version[1])
-	if err != nil {
-		t.Fatal(err)
-	}
 	file := write(t, t.TempDir(), "fairlead.service", unit)
 	said := must(t, nil, analyze, "verify", file)
-	if release < 253 { // which has brought notify-reload
-		said = regexp.MustCompile(`(?m)^.*Failed to parse service type, ignoring: notify-reload\n`).ReplaceAllString(said, "")
-	}
 	if strings.TrimSpace(said) != "" {
 		t.Errorf("systemd-analyze verify says\n%s", said)
 	}
@@ -41,11 +33,10 @@ func TestSystemdTakesTheUnit(t *testing.T) {
 	}
 }
 
-// The unit's file is right, and its credentials are where systemd puts them.
-func TestTheUnitsFile(t *testing.T) {
-	valid(t, read(t, "systemd/fairlead.yaml"), "CREDENTIALS_DIRECTORY=/run/credentials/fairlead.service")
-	for _, line := range []string{"Type=notify-reload", "LoadCredential=nats.creds:", "RuntimeDirectory=fairlead", "RestartPreventExitStatus=2 78"} {
-		if !strings.Contains(read(t, "systemd/fairlead.service"), line) {
+// The agent is not started again for a wrong file, but always for a passing cause. Package release runs the unit.
+func TestTheUnitsRestarts(t *testing.T) {
+	for _, line := range []string{"StartLimitIntervalSec=0", "Restart=on-failure", "RestartPreventExitStatus=2 78"} {
+		if !strings.Contains(read(t, "systemd/fairlead.service"), "\n"+line+"\n") {
 			t.Errorf("the unit does not say %s", line)
 		}
 	}

@@ -9,7 +9,10 @@ import (
 	"testing"
 )
 
-// dist is the folder with the release.
+// repository is the root of the source tree.
+const repository = "../../.."
+
+// dist is the folder with the release. FAIRLEAD_DIST names one that is already built.
 var dist string
 
 func TestMain(m *testing.M) { os.Exit(run(m)) }
@@ -32,14 +35,21 @@ func run(m *testing.M) int {
 		fmt.Fprintln(os.Stderr, err)
 		return 1
 	}
-	dist = filepath.Join(dir, "dist")
-	build := exec.Command("go", "run", ".", "-o", dist, "-only", "linux/"+runtime.GOARCH)
-	build.Dir, build.Stdout, build.Stderr = "../../release", os.Stderr, os.Stderr
-	if err := build.Run(); err != nil {
-		fmt.Fprintln(os.Stderr, "the release:", err)
-		return 1
+	if dist = os.Getenv("FAIRLEAD_DIST"); dist == "" {
+		dist = filepath.Join(dir, "dist")
+		if err := buildRelease(repository, dist); err != nil {
+			fmt.Fprintln(os.Stderr, "the release:", err)
+			return 1
+		}
 	}
 	return m.Run()
+}
+
+// buildRelease builds the commit that is checked out in source, for this machine, into the folder to.
+func buildRelease(source, to string) error {
+	build := exec.Command("go", "run", ".", "-o", to, "-only", "linux/"+runtime.GOARCH)
+	build.Dir, build.Stdout, build.Stderr = filepath.Join(source, "deploy/release"), os.Stderr, os.Stderr
+	return build.Run()
 }
 
 func mayMount() bool {
