@@ -2,7 +2,7 @@
 .DEFAULT_GOAL := help
 GOLANGCI := github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0
 
-.PHONY: help build run demo docs test long short race fuzz mutants faults torture check lint bench bench-cloud peers scale year sizing deploy cluster release site ci clean
+.PHONY: help build run demo docs test long short race fuzz mutants faults torture check lint bench bench-cloud peers scale year sizing deploy cluster host release site ci clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## /{printf "  %-11s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -80,6 +80,9 @@ deploy: ## check what is in deploy/ with the parsers of those who read it
 
 cluster: ## the chart against a real API server, and the alerts in a real Prometheus
 	./deploy/check/cluster/run
+
+host: ## the package in an emulated Debian: its page, a power cut, a full disk, and an upgrade from 0.8.0
+	cd deploy/check && FAIRLEAD_HOST='$(CURDIR)/bin/host' go test -count=1 -timeout 90m -v -run '^TestOnAnEmulatedHost$$' ./release
 
 release: ## everything that a release consists of, into dist/; CLIENT=python|node|ruby builds only its packages, for this machine; PLATFORM=linux/amd64|all
 	cd deploy/release && go run . -o ../../dist -only "$(PLATFORM)" -client "$(CLIENT)"

@@ -1,0 +1,99 @@
+package release
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/fairlead/fairlead/deploy/check/internal/testport"
+)
+
+// "make host" runs this test. Unlike the others, it has a kernel and a disk of its own, so it can cut the power and fill the disk.
+func TestOnAnEmulatedHost(t *testing.T) {
+	cache := os.Getenv("FAIRLEAD_HOST")
+	if cache == "" {
+		t.Skip("it emulates a machine: run make host")
+	}
+	files := hostFiles(t)
+	addExternalNATS(t, files)
+	mustRun(t, "", "cp", packageOf080(t, cache), files+"/old.deb")
+	m := startMachine(t, cache)
+	mustRun(t, files, "tar", "-cf", m.dir+"/files.tar", ".")
+	m.do("unpack", m.dir+"/files.tar")
+
+	m.do("run", "sh -eux upgrade.sh deb")
+	m.do("run", "sh -eux page.sh")
+	m.do("run", "sh -eux faults.sh before_power_cut")
+	m.cutPower()
+	m.boot()
+	m.do("run", "sh -eux faults.sh after_power_cut")
+	m.do("run", "sh -eux faults.sh full_disk")
+}
+
+// packageOf080 returns the Debian package that the release of 0.8.0 builds. It keeps that release in the folder cache.
+func packageOf080(t *testing.T, cache string) string {
+	t.Helper()
+	release := filepath.Join(cache, release080)
+	if _, err := os.Stat(release + "/SHA256SUMS"); err != nil {
+		source := t.TempDir()
+		mustRun(t, repository, "git", "clone", "--quiet", ".", source)
+		mustRun(t, source, "git", "checkout", "--quiet", release080)
+		if err := buildRelease(source, release); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return filepath.Join(release, "fairlead_0.8.0-1_amd64.deb")
+}
+
+// machine is an emulated Debian host. See testdata/machine.sh.
+type machine struct {
+	t        *testing.T
+	dir      string // holds its disk and its console's output
+	env      []string
+	cutPower func() // kills the emulator, and waits for its end
+}
+
+// startMachine boots a machine with a new disk. It keeps the installed Debian in the folder cache.
+func startMachine(t *testing.T, cache string) *machine {
+	t.Helper()
+	m := &machine{t: t, dir: t.TempDir()}
+	m.env = append(os.Environ(), "DEBIAN="+filepath.Join(cache, "debian"), "MACHINE="+m.dir, fmt.Sprint("PORT=", testport.Reserve(t)))
+	m.do("create")
+	m.boot()
+	return m
+}
+
+func (m *machine) command(args ...string) *exec.Cmd {
+	cmd := exec.CommandContext(m.t.Context(), "sh", append([]string{"-eu", "testdata/machine.sh"}, args...)...)
+	cmd.Env, cmd.WaitDelay = m.env, time.Second
+	return cmd
+}
+
+// do runs a verb of machine.sh to its end, and logs how long it took.
+func (m *machine) do(args ...string) {
+	m.t.Helper()
+	began := time.Now()
+	if out, err := m.command(args...).CombinedOutput(); err != nil {
+		m.t.Fatalf("%q: %v\n%s", args, err, out)
+	}
+	m.t.Logf("%q took %v", args, time.Since(began).Round(time.Second))
+}
+
+// boot starts the emulator, and waits until the machine accepts commands.
+func (m *machine) boot() {
+	m.t.Helper()
+	emulator := m.command("emulate")
+	emulator.Stderr = os.Stderr
+	if err := emulator.Start(); err != nil {
+		m.t.Fatal(err)
+	}
+	m.cutPower = func() {
+		_ = emulator.Process.Kill()
+		_ = emulator.Wait()
+	}
+	m.t.Cleanup(m.cutPower)
+	m.do("await")
+}
