@@ -82,7 +82,7 @@ def worst_change(sent: Any, arrived: Any, members: Members, write: Callable[[Any
             for change in found
             if change.problem != _CHANGED or change.path not in stamps
         ]
-    return max(found, key=lambda change: change.is_loss, default=None)
+    return max(found, key=lambda change: change.is_loss) if found else None
 
 
 def changes(sent: Any, arrived: Any, members: Members, path: str = "") -> Changes:
