@@ -40,7 +40,7 @@ type entry struct {
 	order   uint64
 	active  bool
 	skipped bool
-	index   int // the position in its heap
+	index   int // the position in its heap or list
 }
 
 // Wake marks the tenant key as having waiting jobs. order is the arrival number of its next job: among tenants with

@@ -1,7 +1,5 @@
 package fairshare
 
-import "slices"
-
 // Sleep would not do for tenants that are all held back again and again. A picker forgets every debt once nobody waits,
 // so the tenant with the oldest backlog would win each time.
 
@@ -15,11 +13,16 @@ func (p *Picker) Suspend(key string) {
 	p.Wake(key, 0)
 	e := p.keys[key]
 	byPass.Remove(&p.active, e.index)
-	e.active, e.skipped, p.skipped = false, true, append(p.skipped, e)
+	e.active, e.skipped, e.index = false, true, len(p.skipped)
+	p.skipped = append(p.skipped, e)
 }
 
 func (p *Picker) unskip(e *entry) {
-	e.skipped, p.skipped = false, slices.DeleteFunc(p.skipped, func(o *entry) bool { return o == e })
+	n := len(p.skipped) - 1
+	last := p.skipped[n]
+	p.skipped[e.index], last.index = last, e.index
+	p.skipped[n], e.skipped = nil, false
+	p.skipped = p.skipped[:n]
 }
 
 // carrySkipped advances the passes of all suspended tenants equally, so that none is behind virtual time.

@@ -159,7 +159,8 @@ func (m *Member) ask(r Request, done func(*Answer), work func()) {
 		return
 	}
 	r.Term, r.Boot = m.term, m.o.Boot
-	if m.o.Definition.KeepsSpareSlots() && m.o.Slots != nil && r.concernsWorkers() {
+	// Until the member is set up, it knows only its own file, and the definition in force may differ.
+	if (m.o.Definition.KeepsSpareSlots() || !m.setUp) && m.o.Slots != nil && r.concernsWorkers() {
 		r.Slots = new(m.o.Slots())
 	}
 	now := m.w.Now()

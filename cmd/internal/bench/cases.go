@@ -42,6 +42,7 @@ type Case struct {
 
 const (
 	byTime         = "{by: time}"
+	spareByTime    = "{by: time, spare_slots: true}"
 	atomicCase     = "Publish/atomic"
 	baselineSuffix = "/baseline"
 )
@@ -72,6 +73,7 @@ var Cases = []Case{
 	{Name: "Work/handlers=512/other", Description: "two agents; 512 handlers use the agent that is not the leader", measure: (*bench).measureQueue, compareWith: "Work/handlers=512", tenants: 10, agents: 2, handlers: 512, nonLeader: true},
 	{Name: "Work/publishing", Description: "64 handlers process jobs while the jobs are still being published", measure: (*bench).measureQueue, compareWith: "Work/tenants=10", tenants: 10, publishDuringWork: true},
 	{Name: "Work/slots", Description: "64 handlers that fill their capsule's concurrency, as they do by default", measure: (*bench).measureQueue, compareWith: "Work/tenants=10", tenants: 10, allSlots: true},
+	{Name: "Work/slots/spare", Description: "handlers that fill their capsule, with the fair shares of workers that init sets", measure: (*bench).measureQueue, compareWith: "Work/slots", tenants: 10, allSlots: true, share: spareByTime},
 	{Name: "Work/slots/history", Description: "handlers that fill their capsule, with a job history", measure: (*bench).measureQueue, tenants: 10, allSlots: true, history: true},
 	{Name: "Work/steady/history", Description: "64 callers publish single jobs while 64 handlers work, with a job history", measure: (*bench).measureQueue, tenants: 10,
 		publishDuringWork: true, callers: publishers, allSlots: true, history: true},
@@ -115,7 +117,7 @@ func WithBaseline(cases []Case, dir string, accepts func(c Case, path string) bo
 	var all []Case
 	for _, c := range cases {
 		paired := !c.noAgent && !c.locks
-		if paired && (c.history || c.share == byTime) {
+		if paired && (c.history || c.share != "") {
 			path, err := c.writeConfig(agentSetup{url: "nats://127.0.0.1", prefix: newPrefix(), dir: dir, lead: true})
 			if err != nil {
 				return nil, err

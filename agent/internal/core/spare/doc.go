@@ -20,5 +20,6 @@
 // # Non-guarantees
 //
 //   - No running job is stopped. A quick backlog that has taken every slot keeps them if its jobs then hang.
+//   - If a worker outlives its agent, its slots seem free until the next agent has adopted its jobs.
 //   - Each busy tenant may run few jobs, so eight tenants that hang together can take every slot.
 package spare
