@@ -55,7 +55,7 @@ var repairs = []repair{
 	{only040, "node/test/types.mts", "token: 't', enqueuedAt: new Date(),\n};",
 		"token: 't', enqueuedAt: new Date(), maxAttempts: 5, snoozes: 0, cost: 1, json: () => JSON.parse('17'),\n};"},
 	// A delay whose time has passed means no wait.
-	{releases[1:], "node/test/work.test.mjs", "wrong of [-1, NaN", "wrong of [-Infinity, NaN"},
+	{releases[1:6], "node/test/work.test.mjs", "wrong of [-1, NaN", "wrong of [-Infinity, NaN"},
 	// The limit of delays, sleeps and waits is ten years instead of 365 days.
 	{releases, "../client/work_test.go", `"8760h0m0s"`, `"87696h0m0s"`},
 	{since070, "../client/steps_test.go", "366*24*time.Hour", "3655*24*time.Hour"},
