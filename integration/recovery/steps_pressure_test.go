@@ -3,6 +3,7 @@ package recovery
 import (
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -69,17 +70,20 @@ func TestStepsThatACrashBringsBackFillNoStream(t *testing.T) {
 			q.Leader.Step(d, fmt.Sprint(i), string(harness.OutputOf(100_000)))
 		}
 	}
+	storedSteps := func() int { // each step has its own subject, and so has each piece of the reserve
+		return len(slices.DeleteFunc(q.Server.Subjects(harness.StepStream), func(subject string) bool { return strings.Contains(subject, ".ballast.") }))
+	}
 	next := holdWithStep(q.Leader, "next")
 	for round := range 2 {
 		d := holdWithStep(q.Leader, fmt.Sprint(round))
 		fill(d)
 		q.Leader.SettleOne(d, api.Settlement{Result: api.Ack})
-		q.Server.AwaitStored(harness.StepStream, 1)
+		harness.Eventually(t, "only the other job's step is stored", harness.Timeout, func() bool { return storedSteps() == 1 })
 		q.Leader.SettleOne(next, api.Settlement{Result: api.Extend, Lease: "5m"})
 	}
 	q.Server.Kill()
 	q.Server.Start()
-	t.Logf("%d steps came back", q.Server.StoredIn(harness.StepStream)-1)
+	t.Logf("%d steps came back", storedSteps()-1)
 	harness.Eventually(t, "the agent has reconnected", harness.Timeout, func() bool { _, _, refusal := q.Leader.TryStep(next, "a", "0"); return refusal == nil })
 	fill(next)
 }
