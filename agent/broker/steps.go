@@ -36,7 +36,7 @@ func (c *Client) StepOwner(ctx context.Context, def *config.Queue, m *Message) (
 // was read, because its steps may have gone with it.
 func (c *Client) KeepSteps(ctx context.Context, d *deadletters.Letter) error {
 	owner := stepstore.OwnerOf(d.Key, d.Seq, d.EnqueuedAt, d.StepsOf)
-	has, err := c.Steps(d.Queue).PrepareHeir(ctx, owner, d.Seq)
+	has, err := c.Steps(d.Queue).HoldForRetry(ctx, owner, d.Seq)
 	if err != nil {
 		return err
 	}

@@ -32,13 +32,12 @@ const (
 
 // Server is a JetStream server inside the agent's process. It is safe for several goroutines.
 type Server struct {
-	dir     string
-	opts    *server.Options // each server gets a copy
-	measure func(dir string) diskSpace
-	log     hclog.Logger
-	lock    *os.File
+	dir  string
+	opts *server.Options // each server gets a copy
+	log  hclog.Logger
+	lock *os.File
 
-	cancel      context.CancelFunc
+	*callbacks
 	supervising sync.WaitGroup
 
 	running atomic.Pointer[server.Server] // nil while the server waits for its disk
@@ -56,13 +55,19 @@ func Start(cfg config.Embedded, maxPayload int64, log hclog.Logger) (*Server, er
 	return startMeasuring(cfg, maxPayload, log, measureDisk)
 }
 
+// callbacks holds a Server's functions behind a pointer, which keeps that type comparable.
+type callbacks struct {
+	measure func(dir string) diskSpace
+	cancel  context.CancelFunc
+}
+
 // startMeasuring is like Start, with the function that measures the disk.
 func startMeasuring(cfg config.Embedded, maxPayload int64, log hclog.Logger, measure func(dir string) diskSpace) (*Server, error) {
 	opts, err := optionsFor(cfg, maxPayload)
 	if err != nil {
 		return nil, err
 	}
-	s := &Server{dir: cfg.StoreDir, opts: opts, measure: measure, log: log}
+	s := &Server{dir: cfg.StoreDir, opts: opts, log: log, callbacks: &callbacks{measure: measure}}
 	if s.lock, err = lockStore(cfg.StoreDir); err != nil {
 		return nil, err
 	}

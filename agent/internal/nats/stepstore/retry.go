@@ -18,12 +18,21 @@ const (
 	holdLife = time.Minute
 )
 
-// PrepareHeir reports whether the owner has steps that a retry of the dead letter of job seq can pass on, and holds them
-// for that retry. The answer counts only if the caller still finds the dead letter afterwards.
-//
-// A missing stream counts as empty. If the stream has no room for the record of an heir, PrepareHeir returns [ErrFull], so
-// that the retry can fail before it queues a job.
-func (s *Store) PrepareHeir(ctx context.Context, o Owner, seq uint64) (hasSteps bool, err error) {
+// HoldForRetry is like [Store.PrepareHeir], but also holds the steps for the retry of the dead letter of job seq. The answer
+// counts only if the caller still finds the dead letter afterwards.
+func (s *Store) HoldForRetry(ctx context.Context, o Owner, seq uint64) (hasSteps bool, err error) {
+	if hasSteps, err = s.PrepareHeir(ctx, o); !hasSteps || err != nil {
+		return hasSteps, err
+	}
+	if err = s.hold(ctx, o, seq); errors.Is(err, wire.ErrQueueFull) {
+		err = ErrFull
+	}
+	return true, err
+}
+
+// PrepareHeir reports whether the owner has steps that a retry can pass on. A missing stream counts as empty. If the
+// stream has no room for the record of an heir, it returns [ErrFull], so that the retry can fail before it queues a job.
+func (s *Store) PrepareHeir(ctx context.Context, o Owner) (hasSteps bool, err error) {
 	n, err := s.Wire.CountSubjects(ctx, s.stream(), s.subject(stepToken, o.Key, o.Job(), "*"))
 	if errors.Is(err, wire.ErrStreamMissing) {
 		return false, nil
@@ -31,13 +40,7 @@ func (s *Store) PrepareHeir(ctx context.Context, o Owner, seq uint64) (hasSteps 
 		return false, err
 	}
 	info, err := s.Wire.Info(ctx, s.stream(), "", 0)
-	if err != nil {
-		return true, err
-	}
-	if info.Config.MaxBytes > 0 && int64(info.State.Bytes) > info.Config.MaxBytes-heirMargin {
-		return true, ErrFull
-	}
-	if err = s.hold(ctx, o, seq); errors.Is(err, wire.ErrQueueFull) {
+	if err == nil && info.Config.MaxBytes > 0 && int64(info.State.Bytes) > info.Config.MaxBytes-heirMargin {
 		err = ErrFull
 	}
 	return true, err

@@ -139,7 +139,7 @@ func (s *Store) Inherited(ctx context.Context, key string, seq uint64) (o Owner,
 	return a.owner, ok, nil
 }
 
-// Delete removes the owner's steps its holds, and the records of its heirs.
+// Delete removes the owner's steps, its holds, and the records of its heirs.
 func (s *Store) Delete(ctx context.Context, o Owner) error {
 	_, err := s.Wire.Purge(ctx, s.stream(), 0, s.subject("*", o.Key, o.Job(), "*"))
 	return err

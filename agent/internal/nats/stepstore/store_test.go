@@ -178,11 +178,11 @@ func TestAHoldLastsUntilItsHeirOrForAMinute(t *testing.T) {
 		}
 		for _, o := range []Owner{abandoned, renewed, completed} {
 			put(t, s, o, "a", "1")
-			must(s.PrepareHeir(t.Context(), o, o.Seq))
+			must(s.HoldForRetry(t.Context(), o, o.Seq))
 		}
 		must(0, s.AddHeir(t.Context(), completed, 4))
 		time.Sleep(holdLife - time.Second)
-		must(s.PrepareHeir(t.Context(), renewed, renewed.Seq))
+		must(s.HoldForRetry(t.Context(), renewed, renewed.Seq))
 		expect("within the minute", Swept{Deleted: 1, Held: true}, 4)
 		time.Sleep(time.Second)
 		expect("after the minute", Swept{Deleted: 1, Held: true}, 2)
