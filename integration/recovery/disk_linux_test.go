@@ -30,7 +30,7 @@ func newSmallDisk(t *testing.T) *smallDisk {
 	mountPoint := harness.TempDir(t)
 	mount := "mount -t tmpfs -o size=64m none " + mountPoint
 	if out, err := exec.Command("unshare", "-Urm", "sh", "-c", mount).CombinedOutput(); err != nil {
-		t.Skipf("this system allows no private tmpfs: %v: %s", err, out)
+		harness.SkipUnlessCI(t, fmt.Sprintf("this system allows no private tmpfs: %v: %s", err, out))
 	}
 	holder := harness.Start(t, "tmpfs", exec.Command("unshare", "-Urm", "sh", "-c", mount+" && echo mounted && exec sleep 3600"))
 	harness.Eventually(t, "the tmpfs is mounted", harness.Timeout, func() bool { return strings.Contains(holder.Stdout.String(), "mounted") })
