@@ -25,7 +25,7 @@ type Case struct {
 	handlers          int    // total over all agents; 0 means 64, or 1 in the Deliver cases
 	waiting           int    // jobs in the queue while pulls are timed
 	publishDuringWork bool   // jobs are published while the handlers run
-	callers           int    // with publishDuringWork, callers that each publish one job at a time; 0 means one batch
+	callers           int    // callers per publishing agent that each send one job at a time; with publishDuringWork, 0 means one batch
 	allSlots          bool   // the handlers fill the capsule's concurrency, as they do if it is not configured
 	payload           int    // bytes of each job in a batch; 0 means payloadSize
 	noConsumer        bool   // the plain queue has no consumer

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/fairlead/fairlead/client/clienttest"
 	"github.com/fairlead/fairlead/config"
 )
 
@@ -92,6 +93,18 @@ func TestPublishesAndDeliveriesAreCounted(t *testing.T) {
 		"Work/steady/history 2500 ns/op msg/s", "Publish/batch=1000 2500 ns/op msg/s", "Publish/large 250 ns/op msg/s",
 		"Publish/serial 4 ns/op msg/s", "Deliver/leader 4 p50-ns p99-ns",
 		"Deliver/leader/history 4 p50-ns p99-ns times-leader", "Deliver/other/burst 20 p50-ns p99-ns")
+}
+
+func TestEveryAgentOfAFleetPublishesItsShare(t *testing.T) {
+	var agents []*clienttest.Agent
+	o := quickOptions(t, "", func(a *clienttest.Agent) { agents = append(agents, a) })
+	o.Cases = Filter(ProfileParams{Fleet: 4, Callers: 2}.fleetCases(), regexp.MustCompile(""), true)
+	wantLines(t, oneRound(t, o), "Publish/fleet=4/callers=2/replicas=1 200 ns/op msg/s")
+	for i, a := range agents {
+		if waiting, _ := a.Waiting(); waiting != 50 {
+			t.Errorf("agent %d stored %d jobs, want 50", i, waiting)
+		}
+	}
 }
 
 func TestAStartLastsUntilTheAgentIsReady(t *testing.T) {

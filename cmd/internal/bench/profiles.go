@@ -8,7 +8,7 @@ import (
 
 // ProfileParams holds the parameters of the benchmark profiles. Each field comes from the command-line flag of the same name.
 type ProfileParams struct {
-	Pull, Flood                  int
+	Pull, Flood, Fleet, Callers  int
 	Connections, Waiting, Agents []int
 }
 
@@ -26,6 +26,7 @@ var Profiles = []Profile{
 	{"latency", "the time from publish to delivery, and how long a pull takes with --waiting jobs in the queue", ProfileParams.latencyCases},
 	{"noisy-neighbour", "how long quiet tenants wait after one tenant publishes --flood jobs, with and without fair share", ProfileParams.neighbourCases},
 	{"many-agents", "throughput of one queue, for each number of agents in --agents", ProfileParams.agentCountCases},
+	{"fleet", "the rate at which --fleet agents with --callers each store single jobs, with one replica and with three", ProfileParams.fleetCases},
 }
 
 // Cases returns the benchmark cases of the named profiles, without duplicates. The name "all" selects every profile.
@@ -86,6 +87,15 @@ func (s ProfileParams) agentCountCases() []Case {
 			c.compareWith = all[0].Name
 		}
 		all = append(all, c)
+	}
+	return all
+}
+
+func (s ProfileParams) fleetCases() []Case {
+	var all []Case
+	for _, replicas := range []int{1, 3} {
+		name := fmt.Sprintf("Publish/fleet=%d/callers=%d/replicas=%d", s.Fleet, s.Callers, replicas)
+		all = append(all, Case{Name: name, measure: (*bench).publishFromFleet, tenants: 10, agents: s.Fleet, callers: s.Callers, replicas: replicas})
 	}
 	return all
 }

@@ -41,10 +41,10 @@ func (b *bench) publishAsync(ctx context.Context, c Case) (r Result, err error) 
 
 // measurePublishRate starts the agents of case c, and measures the rate at which send publishes n jobs. send must
 // return only when all jobs are confirmed.
-func (b *bench) measurePublishRate(ctx context.Context, c Case, n int, send func(*client.Client) error) (r Result, err error) {
+func (b *bench) measurePublishRate(ctx context.Context, c Case, n int, send func([]*client.Client) error) (r Result, err error) {
 	err = b.withAgents(ctx, c, func(apps []*client.Client) error {
 		began := time.Now()
-		if err := send(apps[0]); err != nil {
+		if err := send(apps); err != nil {
 			return err
 		}
 		r = b.recordThroughput(c, n, float64(n)/time.Since(began).Seconds())
@@ -56,9 +56,9 @@ func (b *bench) measurePublishRate(ctx context.Context, c Case, n int, send func
 // publishBatches measures the publish rate with batches of c.batch jobs, sent one request after another.
 func (b *bench) publishBatches(ctx context.Context, c Case) (Result, error) {
 	size := cmp.Or(c.batch, b.Messages)
-	return b.measurePublishRate(ctx, c, b.Messages, func(app *client.Client) error {
+	return b.measurePublishRate(ctx, c, b.Messages, func(apps []*client.Client) error {
 		for left := b.Messages; left > 0; left -= size {
-			if err := b.publish(ctx, app, c, min(size, left)); err != nil {
+			if err := b.publish(ctx, apps[0], c, min(size, left)); err != nil {
 				return err
 			}
 		}
@@ -69,12 +69,17 @@ func (b *bench) publishBatches(ctx context.Context, c Case) (Result, error) {
 // publishLarge measures the publish rate of one batch of large jobs.
 func (b *bench) publishLarge(ctx context.Context, c Case) (Result, error) {
 	n := max(b.Messages/10, 1)
-	return b.measurePublishRate(ctx, c, n, func(app *client.Client) error { return b.publish(ctx, app, c, n) })
+	return b.measurePublishRate(ctx, c, n, func(apps []*client.Client) error { return b.publish(ctx, apps[0], c, n) })
 }
 
 // publishConcurrent measures the publish rate of 64 concurrent publishers that each send one job per request.
 func (b *bench) publishConcurrent(ctx context.Context, c Case) (Result, error) {
 	return b.publishSingles(ctx, c, b.Messages, publishers)
+}
+
+// publishFromFleet measures the total publish rate of several agents, which have c.callers publishers each.
+func (b *bench) publishFromFleet(ctx context.Context, c Case) (Result, error) {
+	return b.publishSingles(ctx, c, b.Messages, c.agents*c.callers)
 }
 
 // publishSerial measures the publish rate of a single publisher that sends one job per request.
@@ -84,14 +89,15 @@ func (b *bench) publishSerial(ctx context.Context, c Case) (Result, error) {
 
 // publishSingles measures the rate at which the given number of callers publish n jobs in total, one job per request.
 func (b *bench) publishSingles(ctx context.Context, c Case, n, callers int) (Result, error) {
-	return b.measurePublishRate(ctx, c, n, func(app *client.Client) error { return c.sendSingles(ctx, app, n, callers) })
+	return b.measurePublishRate(ctx, c, n, func(apps []*client.Client) error { return c.sendSingles(ctx, apps, n, callers) })
 }
 
 // sendSingles lets the given number of callers publish n jobs in total. Each caller waits for the response before it sends
-// its next job.
-func (c Case) sendSingles(ctx context.Context, app *client.Client, n, callers int) error {
+// its next job. The callers are spread evenly over apps.
+func (c Case) sendSingles(ctx context.Context, apps []*client.Client, n, callers int) error {
 	data := make([]byte, payloadSize)
 	return runConcurrently(callers, func(first int) error {
+		app := apps[first%len(apps)]
 		for i := first; i < n; i += callers {
 			m := client.Message{Data: data, Key: fmt.Sprint("tenant-", i%c.tenants)}
 			if _, err := app.Publish(ctx, defaultName, m); err != nil {
@@ -113,7 +119,7 @@ func (b *bench) whilePublishing(ctx context.Context, app *client.Client, c Case,
 		}
 		var err error
 		if c.callers > 0 {
-			err = c.sendSingles(ctx, app, b.Messages, c.callers)
+			err = c.sendSingles(ctx, []*client.Client{app}, b.Messages, c.callers)
 		} else {
 			err = b.publish(ctx, app, c, b.Messages)
 		}

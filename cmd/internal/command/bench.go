@@ -48,6 +48,7 @@ func (a *app) benchCommand() *cobra.Command {
   fairlead bench --run 'plain|tenants=1000'
   fairlead bench --sync --run Publish
   fairlead bench --sync-time 2ms --rtt 0.5ms --samples 100 --run Deliver/replicas=3
+  fairlead bench --profile fleet --sync-time 2ms --messages 3000
   fairlead bench --rtt 2ms --run handlers --baseline ./fairlead-old -o table
   fairlead bench --rounds 6 >old.txt      # and >new.txt with another version; then benchstat old.txt new.txt`,
 		Args: cobra.NoArgs,

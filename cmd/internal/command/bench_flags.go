@@ -15,13 +15,15 @@ import (
 // addBenchSelection adds the flags that select benchmark cases. Call the returned function after parsing to get those
 // cases. Its argument, externalServer, is true if the user supplied a NATS server with --nats.
 func addBenchSelection(command *cobra.Command) func(externalServer bool) ([]bench.Case, error) {
-	const maxPull = 1000
+	const maxPull, maxFleet, maxCallers = 1000, 1000, 1000
 	flags := command.Flags()
 	var shape bench.ProfileParams
 	run := flags.String("run", "", "measure only the cases whose names match this regular expression")
 	profiles := flags.StringSlice("profile", nil, `run these benchmark profiles instead of the cases above; use --list to see the names, or pass "all"`)
 	pull := addNumberFlag(command, "pull", 64, maxPull, "in the one-tenant, 10-tenants and 1000-tenants profiles, how many jobs each pull requests")
 	flood := addNumberFlag(command, "flood", 5000, math.MaxInt, "in the noisy-neighbour profile, how many jobs the noisy tenant publishes")
+	fleet := addNumberFlag(command, "fleet", 8, maxFleet, "in the fleet profile, how many agents publish")
+	callers := addNumberFlag(command, "callers", 8, maxCallers, "in the fleet profile, how many callers publish through each agent")
 	addNumbersFlag(command, &shape.Connections, "connections", []int{1, 4}, "in the one-tenant, 10-tenants and 1000-tenants profiles, how many connections pull at once")
 	addNumbersFlag(command, &shape.Waiting, "waiting", []int{1000, 100_000}, "in the latency profile, how many jobs are waiting in the queue during a pull")
 	addNumbersFlag(command, &shape.Agents, "agents", []int{1, 2, 4, 8}, "in the many-agents profile, how many agents serve the queue")
@@ -30,7 +32,7 @@ func addBenchSelection(command *cobra.Command) func(externalServer bool) ([]benc
 		if err != nil {
 			return nil, usagef("--run: %w", err)
 		}
-		shape.Pull, shape.Flood = *pull, *flood
+		shape.Pull, shape.Flood, shape.Fleet, shape.Callers = *pull, *flood, *fleet, *callers
 		if len(*profiles) == 0 {
 			*profiles = impliedProfiles(command)
 		}
@@ -54,7 +56,7 @@ func impliedProfiles(command *cobra.Command) []string {
 	if slices.ContainsFunc([]string{"pull", "connections"}, command.Flags().Changed) {
 		profiles = []string{"one-tenant", "10-tenants", "1000-tenants"}
 	}
-	for flag, profile := range map[string]string{"waiting": "latency", "flood": "noisy-neighbour", "agents": "many-agents"} {
+	for flag, profile := range map[string]string{"waiting": "latency", "flood": "noisy-neighbour", "agents": "many-agents", "fleet": "fleet", "callers": "fleet"} {
 		if command.Flags().Changed(flag) {
 			profiles = append(profiles, profile)
 		}
