@@ -2,7 +2,6 @@ package world
 
 import (
 	"bytes"
-	"hash/maphash"
 	"sync"
 	"sync/atomic"
 
@@ -12,10 +11,10 @@ import (
 )
 
 const (
-	// recentSlots is how many payloads are cached, and maxRecentPayload is the size limit for each. Few slots suffice,
-	// because the notice of a message arrives within a round trip of its publish. Caching larger payloads gains little,
-	// because they take longer to publish than to read.
-	recentSlots      = 64
+	// recentSlots is how many payloads are cached, and maxRecentPayload is the size limit for each. The slots must cover
+	// the publishes in flight of a busy app, because one miss makes the leader read the following jobs too.
+	// Caching larger payloads gains little, because they take longer to publish than to read.
+	recentSlots      = 256
 	maxRecentPayload = 8 << 10
 )
 
@@ -25,22 +24,18 @@ type Recent struct {
 	used atomic.Int32 // the slots in use; lets take skip the lock if there are none
 
 	mu    sync.Mutex
-	slots [recentSlots]recentJob
+	jobs  map[string]recentJob // by message id
+	order [recentSlots]string  // a ring of the last ids
+	next  int                  // the position of the oldest id in order
 }
 
 type recentJob struct {
-	id, subject string
-	data        []byte
+	subject string
+	data    []byte
 }
 
-var recentSeed = maphash.MakeSeed()
-
-func (r *Recent) slot(id string) *recentJob {
-	return &r.slots[maphash.String(recentSeed, id)%recentSlots]
-}
-
-// Keep caches a copy of the payload of a message that is about to be published. It ignores large payloads, and might
-// evict another entry.
+// Keep caches a copy of the payload of a message that is about to be published. It ignores large payloads, and evicts
+// the entry that was kept recentSlots calls earlier.
 //
 // The id must be unique to this message. If two publishers used one id for different payloads, JetStream would store
 // only one of them, and the cache might hold the other.
@@ -48,14 +43,16 @@ func (r *Recent) Keep(id, subject string, data []byte) {
 	if len(data) > maxRecentPayload {
 		return
 	}
-	job := recentJob{id, subject, bytes.Clone(data)}
+	job := recentJob{subject, bytes.Clone(data)}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	slot := r.slot(id)
-	if slot.id == "" {
-		r.used.Add(1)
+	if r.jobs == nil {
+		r.jobs = map[string]recentJob{}
 	}
-	*slot = job
+	delete(r.jobs, r.order[r.next])
+	r.jobs[id], r.order[r.next] = job, id
+	r.next = (r.next + 1) % recentSlots
+	r.used.Store(int32(len(r.jobs)))
 }
 
 // take removes and returns the cached payload of the message with the given headers, subject and payload size. It
@@ -67,12 +64,11 @@ func (r *Recent) take(h nats.Header, subject string, size int) ([]byte, bool) {
 	id := h.Get(headers.MsgID)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	slot := r.slot(id)
-	job := *slot
-	if id == "" || job.id != id || job.subject != subject || len(job.data) != size {
+	job, ok := r.jobs[id]
+	if id == "" || !ok || job.subject != subject || len(job.data) != size {
 		return nil, false
 	}
-	*slot = recentJob{}
+	delete(r.jobs, id)
 	r.used.Add(-1)
 	return job.data, true
 }
