@@ -59,7 +59,8 @@ func (s queueStream) measure(ctx context.Context, seqs []uint64, size int) (grou
 		}
 	}
 	s.c.log.Debug("NATS syncs to disk after each publish, so the agent groups publishes", "queue", s.queue, "sync", sync)
-	return groupcommit.Disk{Sync: sync, OneSubject: groups.PerKey}, nil
+	version := s.NC.ConnectedServerVersion()
+	return groupcommit.Disk{Sync: sync, OneSubject: groups.PerKey, SyncsDirectories: syncsDirectories(version)}, nil
 }
 
 // storedTimes returns the times at which the server stored the messages with the given sequences. It asks the queue's

@@ -19,6 +19,10 @@ func (c *Client) OldServer() string {
 	return fmt.Sprintf("the NATS server has version %s, but Fairlead needs %s or later. Queues may not work until you upgrade the server", version, OldestServer)
 }
 
+// syncsDirectories reports whether a server of this version syncs the directories that it makes for an atomic batch.
+// An unknown version counts as a new one.
+func syncsDirectories(version string) bool { return !isOlderVersion(version, "2.15.4") }
+
 // isOlderVersion reports whether the first version is older than the second. It compares the three numbers of a version
 // such as 2.14.10, and ignores any suffix. It returns false if the first version does not have that form.
 func isOlderVersion(version, than string) bool {

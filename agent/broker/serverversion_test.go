@@ -115,3 +115,11 @@ func (b *lockedBuffer) String() string {
 	defer b.mu.Unlock()
 	return b.b.String()
 }
+
+func TestWhichServersSyncDirectories(t *testing.T) {
+	for version, want := range map[string]bool{"2.15.3": false, "2.15.4": true, "2.15.10": true, "2.16.0-RC.1": true, "": true} {
+		if got := syncsDirectories(version); got != want {
+			t.Errorf("%q: %v, want %v", version, got, want)
+		}
+	}
+}

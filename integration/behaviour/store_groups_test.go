@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -181,4 +182,45 @@ func TestABrokenGroupIsAbandonedOnceThereIsRoom(t *testing.T) {
 		}
 		return staged() == 0
 	})
+}
+
+// The groups of many single publishers stay open for most of the time, so that is when a server usually dies.
+func TestSinglePublishersKeepTheirJobsWhenTheServerIsKilled(t *testing.T) {
+	harness.Slow(t)
+	harness.Parallel(t)
+	const callers = 64
+	q := harness.StartTrackedOn(t, harness.StartSlowDisk(t), "")
+	_, from := q.Member.PublishUntilGrouped(q.Server)
+	names := harness.Numbered(20*callers, "job")
+	results := make([]api.BatchResult, len(names))
+	halfway := make(chan struct{})
+	var all sync.WaitGroup
+	for caller := range callers {
+		all.Go(func() {
+			for i := caller; i < len(names); i += callers {
+				if i == len(names)/2 {
+					close(halfway)
+				}
+				published, refusal := q.Member.TryPublish("q", names[i])
+				results[i].Seq, results[i].Error = published.Seq, refusal
+			}
+		})
+	}
+	select {
+	case <-halfway:
+	case <-time.After(4 * harness.Timeout):
+		t.Error("the publishers did not get halfway")
+	}
+	q.Server.Kill()
+	q.Server.Start()
+	all.Wait()
+
+	stored := q.Server.StoredJobs(from)
+	harness.Equal(t, "whether jobs were stored in groups", harness.CountGrouped(stored) > 0, true)
+	seqOf := harness.SequencesOf(t, stored)
+	for i, r := range results {
+		if unknown := r.Error != nil && r.Error.Code == api.CodeOutcomeUnknown; !unknown && r.Seq != seqOf[names[i]] {
+			t.Fatalf("%s was answered with %d and %v, and is stored as %d", names[i], r.Seq, r.Error, seqOf[names[i]])
+		}
+	}
 }

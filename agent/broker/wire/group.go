@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"cmp"
 	"crypto/rand"
 	"errors"
 	"maps"
@@ -64,14 +65,19 @@ func (w *Wire) AbandonGroup(id, subject string, done func(error)) {
 // sequences directly before that one. After any error except [ErrOutcomeUnknown], nothing was stored, provided that the
 // server syncs every write.
 func (w *Wire) WriteGroup(group string, list []*nats.Msg, done func(last uint64, err error)) {
-	id, sentBytes := []string{group}, 0
+	w.writeGroupFrom(0, group, list, done)
+}
+
+// writeGroupFrom sends and commits a batch, of whose messages the given number were sent already.
+func (w *Wire) writeGroupFrom(sent int, group string, list []*nats.Msg, done func(last uint64, err error)) {
+	rest, commit, sentBytes := list[sent:], "1", 0
+	if len(rest) == 0 { // the server does not store this end marker
+		rest, commit = []*nats.Msg{{Subject: list[0].Subject}}, "eob"
+	}
 	member := &nats.Msg{Header: nats.Header{}} // sending copies the message, so it can be reused
-	for i, m := range list {
-		clear(member.Header)
-		maps.Copy(member.Header, m.Header)
-		member.Header[batchIDHeader], member.Header[batchSeqHeader] = id, []string{strconv.Itoa(i + 1)}
-		member.Subject, member.Data = m.Subject, m.Data
-		if i == len(list)-1 {
+	for i, m := range rest {
+		setMember(member, m, group, sent+i+1)
+		if i == len(rest)-1 {
 			break
 		}
 		size := Size(member) + len(member.Subject)
@@ -82,7 +88,7 @@ func (w *Wire) WriteGroup(group string, list []*nats.Msg, done func(last uint64,
 			return
 		}
 	}
-	member.Header[batchCommitHeader] = []string{"1"}
+	member.Header[batchCommitHeader] = []string{commit}
 	w.writeAfterBytes(sentBytes, member, func(ack PubAck, err error) {
 		switch {
 		case ack.Error != nil && ack.Error.ErrCode == codeDuplicateInBatch:
@@ -92,4 +98,33 @@ func (w *Wire) WriteGroup(group string, list []*nats.Msg, done func(last uint64,
 		}
 		done(ack.Sequence, err)
 	})
+}
+
+// OpenGroup begins an atomic batch with its first message, and calls done once the server has made the batch's store.
+// That takes most of the batch's syncs. Finish the batch with [Wire.CloseGroup]. The errors are those of
+// [Wire.WriteGroup].
+func (w *Wire) OpenGroup(group string, first *nats.Msg, done func(error)) {
+	member := &nats.Msg{Header: nats.Header{}}
+	setMember(member, first, group, 1)
+	w.SawSize(member.Size())
+	w.Writes.Do(member, func(answer *nats.Msg, err error) {
+		if err == nil && len(answer.Data) > 0 { // a refusal, or a server without batches has stored the message
+			_, err = ParseAck(answer)
+			err = cmp.Or(err, ErrOutcomeUnknown)
+		}
+		done(err)
+	})
+}
+
+// CloseGroup is like [Wire.WriteGroup], for a batch whose first message [Wire.OpenGroup] has sent already.
+func (w *Wire) CloseGroup(group string, list []*nats.Msg, done func(last uint64, err error)) {
+	w.writeGroupFrom(1, group, list, done)
+}
+
+// setMember turns member into a copy of m at the given position of a batch.
+func setMember(member, m *nats.Msg, group string, position int) {
+	clear(member.Header)
+	maps.Copy(member.Header, m.Header)
+	member.Header[batchIDHeader], member.Header[batchSeqHeader] = []string{group}, []string{strconv.Itoa(position)}
+	member.Subject, member.Data = m.Subject, m.Data
 }

@@ -13,9 +13,13 @@ import (
 
 // measuredPublisher returns a publisher whose writer knows its disk, and whose server has counted nothing yet.
 func measuredPublisher(sync time.Duration) *publisher {
-	p := publisherAt(newServer(1, sync))
+	return measuredPublisherAt(newServer(1, sync))
+}
+
+func measuredPublisherAt(s *server) *publisher {
+	p := publisherAt(s)
 	p.publish(0, 200, 1024)
-	p.groups, p.syncs = nil, 0
+	p.groups, p.syncs, p.openings = nil, 0, 0
 	return p
 }
 
@@ -96,9 +100,13 @@ func TestGroupingFollowsWhatTheWritesDo(t *testing.T) {
 
 func TestAFewCallersNeverPayMoreThanASyncEach(t *testing.T) {
 	for callers := 1; callers <= 24; callers++ {
-		p := measuredPublisher(10 * time.Millisecond)
-		if p.publish(200, 1200, callers); p.syncs+stagingWrites*len(p.groups) > 1000 {
-			t.Errorf("%d callers: 1000 writes took %d fsyncs in %d groups", callers, p.syncs, len(p.groups))
+		for _, directories := range []bool{false, true} {
+			s := newServer(1, 10*time.Millisecond)
+			s.syncsDirectories = directories
+			p := measuredPublisherAt(s)
+			if p.publish(200, 1200, callers); p.syncs+stagingWrites*len(p.groups) > 1000 {
+				t.Errorf("%d callers, synced directories %v: 1000 writes took %d fsyncs in %d groups", callers, directories, p.syncs, len(p.groups))
+			}
 		}
 	}
 }

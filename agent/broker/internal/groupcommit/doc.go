@@ -16,6 +16,11 @@
 //	refused        of anything else             are resent one by one, and get their own answers
 //	unanswered                                  are resent one by one; their ids keep them from being stored twice
 //
+// The server spends most of a group's syncs on making a store for it, when its first message arrives. So after a group
+// of many callers, the next write opens a group at once. The other callers join it until the server answers that first
+// message. Otherwise the callers would split into two halves that take turns, and pay for two groups. Over a slow
+// link, and beside many other busy agents, groups are still sent whole.
+//
 // A caller that has more messages ready, such as the lines of one request, says so with [WriteOptions.More]. Its writes then
 // wait for each other even if the server is idle.
 //
@@ -37,8 +42,10 @@
 //     outcome of all these writes is unknown. The server adds the rest if it restarts before there was space to abandon
 //     the group.
 //   - A write of the sample waits up to 5 ms for the others.
-//   - A write that announces another waits for it, for up to 20 ms or the fixed cost of a group (3 ms and seven syncs),
-//     whichever is longer.
+//   - A write that announces another waits for it, for up to 20 ms or the fixed cost of a group (3 ms and seven syncs,
+//     or twelve from nats-server 2.15.4 on), whichever is longer.
+//   - A write that directly follows a group of many callers pays for a group and a second round trip, even if no other
+//     write joins it.
 //   - Each busy agent can have about four syncs waiting at the server. If those of all agents take over 2 s, groups
 //     time out.
 package groupcommit

@@ -14,9 +14,13 @@ const (
 	// second.
 	perByte = 10 * time.Nanosecond
 	// The fixed cost of a group for the server is groupCost plus groupSyncs disk syncs, because the server stages the
-	// messages in a separate store. In nats-server 2.15.3, these are five fsyncs and two writes with O_SYNC.
-	groupCost  = 3 * time.Millisecond
-	groupSyncs = 7
+	// messages in a separate store. In nats-server 2.15.3, these are five fsyncs and two writes with O_SYNC. Later versions
+	// add directorySyncs; see [Disk.SyncsDirectories].
+	groupCost      = 3 * time.Millisecond
+	groupSyncs     = 7
+	directorySyncs = 5
+	// maxOpenGroups is the server's default limit on a stream's open groups.
+	maxOpenGroups = 50
 	// groupWrites is the server's default limit on the messages in a group.
 	groupWrites = 1000
 	// A group's size is limited to slowLinkBytes, or up to groupBytes on a link that has proven fast. The agent's acks
@@ -40,6 +44,8 @@ type Disk struct {
 	// OneSubject is true if the stream has a per-subject limit, so that each group must have a single subject. The
 	// server would check a group with several subjects against the wrong counts, and might stop in the middle of it.
 	OneSubject bool
+	// SyncsDirectories is true if the server also syncs the directories that it makes for each group.
+	SyncsDirectories bool
 }
 
 // EstimateSyncTime estimates how long a server's disk sync takes. Its arguments are the server's timestamps of messages
@@ -69,6 +75,8 @@ type sizer struct {
 	found     int  // consecutive resent writes that their unanswered group had already stored
 	quick     int  // consecutive single writes that were answered within slowAnswer
 	linkBytes int  // what the server would store within slowAnswer, at the speed of the last group
+	// roundTrip is the shortest time in which a single write was stored, and so an upper bound on the link's delay.
+	roundTrip time.Duration
 	// suspended disables groups until the next measurement. The server's store was full, so a group could break off
 	// midway.
 	suspended bool
@@ -92,11 +100,31 @@ func (p *sizer) grouping() bool {
 
 // groupTime returns the fixed time that the server needs for any atomic batch. It does not include the time for the
 // individual writes.
-func (p *sizer) groupTime() time.Duration { return groupCost + groupSyncs*p.Sync }
+func (p *sizer) groupTime() time.Duration {
+	if p.SyncsDirectories {
+		return groupCost + (groupSyncs+directorySyncs)*p.Sync
+	}
+	return groupCost + groupSyncs*p.Sync
+}
 
 // minGroupSize returns the smallest number of writes for which an atomic batch is faster than sending them one by one.
 // p.Sync must not be 0.
 func (p *sizer) minGroupSize() int { return int(p.groupTime()/p.Sync) + 1 }
+
+// openingPays reports whether the next group should be opened before its writes have arrived, which costs a second
+// round trip. The arguments describe the last group.
+func (p *sizer) openingPays(writes, callers int, took time.Duration) bool {
+	if p.Sync == 0 {
+		return false
+	}
+	// The lines of a large request arrive together anyway.
+	manyCallers := callers >= p.minGroupSize() && callers > writes/2
+	fastLink := p.roundTrip < p.groupTime()
+	// The server refuses every group while maxOpenGroups are open. It takes the groups of all agents in turn, so the
+	// time that a group took shows how many agents are busy.
+	fewAgents := took < maxOpenGroups/2*p.groupTime()
+	return manyCallers && fastLink && fewAgents
+}
 
 // baseSingles returns how many unbatched writes must be in flight to keep the server busy without starving other
 // agents. p.Sync must not be 0.
@@ -145,6 +173,13 @@ func (p *sizer) maxSingles(next *write) int {
 func (p *sizer) recordLatency(wait time.Duration) {
 	if p.quick++; wait > slowAnswer {
 		p.quick = 0
+	}
+}
+
+// recordRoundTrip records how long it took to store an unbatched write.
+func (p *sizer) recordRoundTrip(took time.Duration) {
+	if p.roundTrip == 0 || took < p.roundTrip {
+		p.roundTrip = took
 	}
 }
 

@@ -27,6 +27,8 @@ type server struct {
 	perByte    time.Duration // that the link needs for a group
 	distance   time.Duration // is added to the wait for each answer
 
+	syncsDirectories bool
+
 	stored   []storedMessage
 	seqOf    map[string]uint64
 	synced   int                    // how many are on the disk
@@ -36,6 +38,10 @@ type server struct {
 	groups   [][]*nats.Msg
 	slowest  time.Duration // that an answer took
 	measures int
+
+	open      map[string]*nats.Msg // the first message of each open group
+	openings  int
+	overLimit int // the groups that were refused because too many were open
 }
 
 type storedMessage struct {
@@ -54,12 +60,17 @@ const (
 	// Before the fsync of its commit, a group costs stagingSyncs fsyncs, and stagingWrites writes with O_SYNC.
 	stagingSyncs  = 4
 	stagingWrites = 2
+	// storeSyncs of those six make the group's store.
+	storeSyncs = 4
 )
 
 var errNoRoom = &wire.RefusedError{Code: 10023}
 
 func newServer(seed uint64, sync time.Duration) *server {
-	return &server{now: time.Unix(1e9, 0), random: rand.New(rand.NewPCG(seed, 0)), sync: sync, seqOf: map[string]uint64{}, staged: map[string][]*nats.Msg{}}
+	return &server{
+		now: time.Unix(1e9, 0), random: rand.New(rand.NewPCG(seed, 0)), sync: sync,
+		seqOf: map[string]uint64{}, staged: map[string][]*nats.Msg{}, open: map[string]*nats.Msg{},
+	}
 }
 
 func idOf(m *nats.Msg) string { return m.Header.Get("Nats-Msg-Id") }
@@ -144,14 +155,67 @@ func (s *server) Store(m *nats.Msg, _ time.Duration, done func(wire.PubAck, erro
 	s.answer(func() { done(ack, err) })
 }
 
+// makeStore does the work for the first message of a group.
+func (s *server) makeStore() error {
+	if len(s.open) >= maxOpenGroups {
+		s.overLimit++
+		return &wire.RefusedError{Code: 10210}
+	}
+	s.work(storeSyncs * s.sync)
+	if s.syncsDirectories {
+		s.work(directorySyncs * s.sync)
+		s.syncs += directorySyncs
+	}
+	return nil
+}
+
+func (s *server) OpenGroup(id string, first *nats.Msg, done func(error)) {
+	silent := func() { s.After(wire.AnswerWait, func() { done(wire.ErrOutcomeUnknown) }) }
+	if s.frozen || s.silence < 1 && s.random.Float64() < s.silence { // with 1, it is always the commit that is lost
+		silent()
+		return
+	}
+	var err error = errNoRoom
+	if !s.full() {
+		err = s.makeStore()
+	}
+	if err == nil {
+		s.open[id] = first
+		s.openings++
+	}
+	if s.free.Sub(s.now) > wire.AnswerWait {
+		silent()
+		return
+	}
+	s.answer(func() { done(err) })
+}
+
+func (s *server) CloseGroup(id string, list []*nats.Msg, done func(uint64, error)) {
+	first, ok := s.open[id]
+	if !ok {
+		s.answer(func() { done(0, &wire.RefusedError{Code: 10176}) })
+		return
+	}
+	delete(s.open, id)
+	s.commit(id, append([]*nats.Msg{first}, list[1:]...), done)
+}
+
 func (s *server) WriteGroup(id string, list []*nats.Msg, done func(uint64, error)) {
+	if err := s.makeStore(); err != nil {
+		s.answer(func() { done(0, err) })
+		return
+	}
+	s.commit(id, list, done)
+}
+
+func (s *server) commit(id string, list []*nats.Msg, done func(uint64, error)) {
 	s.groups = append(s.groups, list)
 	silent := func() { s.After(wire.AnswerWait, func() { done(0, wire.ErrOutcomeUnknown) }) }
 	if s.frozen || s.random.Float64() < s.silence {
 		silent()
 		return
 	}
-	s.work(groupCost + (stagingSyncs+stagingWrites)*s.sync + time.Duration(len(list))*perItem)
+	s.work(groupCost + (stagingSyncs+stagingWrites-storeSyncs)*s.sync + time.Duration(len(list))*perItem)
 	for _, m := range list {
 		s.work(time.Duration(wire.Size(m)) * s.perByte)
 	}
@@ -204,7 +268,8 @@ func (s *server) Measure(seqs []uint64, size int, done func(Disk, error)) {
 	for _, seq := range seqs {
 		times = append(times, s.stored[seq-1].at)
 	}
-	s.After(2*trip, func() { done(Disk{Sync: EstimateSyncTime(times, size), OneSubject: s.oneSubject}, nil) })
+	disk := Disk{Sync: EstimateSyncTime(times, size), OneSubject: s.oneSubject, SyncsDirectories: s.syncsDirectories}
+	s.After(2*trip, func() { done(disk, nil) })
 }
 
 func (s *server) AbandonGroup(id, _ string, done func(error)) {
@@ -215,6 +280,7 @@ func (s *server) AbandonGroup(id, _ string, done func(error)) {
 		s.After(trip, func() { done(errNoRoom) })
 	default:
 		delete(s.staged, id)
+		delete(s.open, id)
 		s.After(trip, func() { done(nil) })
 	}
 }

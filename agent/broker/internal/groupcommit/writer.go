@@ -19,6 +19,9 @@ type Stream interface {
 	Store(m *nats.Msg, window time.Duration, done func(wire.PubAck, error))
 	// WriteGroup writes messages as one atomic batch; see [wire.Wire.WriteGroup].
 	WriteGroup(id string, list []*nats.Msg, done func(last uint64, err error))
+	// OpenGroup and CloseGroup write such a batch in two steps; see [wire.Wire.OpenGroup].
+	OpenGroup(id string, first *nats.Msg, done func(error))
+	CloseGroup(id string, list []*nats.Msg, done func(last uint64, err error))
 	// AbandonGroup tells the server to discard an incomplete batch; see [wire.Wire.AbandonGroup].
 	AbandonGroup(id, subject string, done func(error))
 	// FitsGroup reports whether a message can be part of a batch; see [wire.Wire.FitsGroup].
@@ -56,11 +59,13 @@ type Writer struct {
 	mu      sync.Mutex
 	waiting []*write // not sent yet, in order
 	singles int      // the number of single writes in flight
-	group   bool     // a group is in flight
+	group   *group   // the group in flight, or nil
 	sending bool     // a goroutine is sending; only one may, to keep the order
 	sizer   sizer
 	sampler sampler
 	burst   burst
+	// expectedUntil is the time until which the callers of the last group are expected to write again.
+	expectedUntil time.Time
 }
 
 // New returns a writer for s. It has not measured the server's disk yet.
@@ -93,7 +98,7 @@ func (w *Writer) Grouping() bool {
 func (w *Writer) tryFastPath() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.boundedLocked() || w.sending || w.group || len(w.waiting) > 0 || w.singles >= busyWrites && w.sampler.isDue(w.stream.Now()) {
+	if w.boundedLocked() || w.sending || w.group != nil || len(w.waiting) > 0 || w.singles >= busyWrites && w.sampler.isDue(w.stream.Now()) {
 		return false
 	}
 	w.singles++
@@ -124,7 +129,10 @@ func (w *Writer) updateAndSend(f func()) {
 // nextLocked decides the writer's next action, such as sending a group, sending a single write or starting a timer. It
 // returns the action as a function to run outside the lock, or nil if the writer has to wait.
 func (w *Writer) nextLocked() func() {
-	if len(w.waiting) == 0 || w.group {
+	if w.group != nil && w.group.open {
+		return w.closeGroupLocked()
+	}
+	if len(w.waiting) == 0 || w.group != nil {
 		return nil
 	}
 	if len(w.waiting)+w.singles > busyWrites && w.sampler.isDue(w.stream.Now()) || w.sampler.phase == gathering {
@@ -136,10 +144,11 @@ func (w *Writer) nextLocked() func() {
 	if w.sizer.Sync > 0 {
 		n := w.groupableLocked()
 		switch pays := n >= w.sizer.minGroupSize(); {
+		case w.singles == 0 && w.othersCanJoinLocked(n):
+			return w.openGroupLocked()
 		case pays && w.singles == 0:
-			list := w.takeLocked(n)
-			w.group, w.sizer.ungroupable = true, false
-			return func() { w.sendGroup(list) }
+			g, list := w.beginGroupLocked(), w.takeLocked(n)
+			return func() { w.commitGroup(g, list, w.stream.WriteGroup) }
 		case pays: // the server is busy, so the group may as well grow
 			return nil
 		case len(w.waiting) >= w.sizer.minGroupSize():
@@ -152,22 +161,6 @@ func (w *Writer) nextLocked() func() {
 	x := w.takeLocked(1)[0]
 	w.singles++
 	return func() { w.sendSingle(x, nil) }
-}
-
-// groupableLocked returns how many writes from the front of the waiting list can be sent as one atomic batch.
-func (w *Writer) groupableLocked() int {
-	most, bytes := min(len(w.waiting), w.sizer.maxGroupSize()), 0
-	if w.singles > 0 { // no group can be sent yet, so only check whether there are enough
-		most = min(most, w.sizer.minGroupSize())
-	}
-	for n, x := range w.waiting[:most] {
-		bytes += wire.Size(x.msg)
-		mixed := (w.sizer.OneSubject || x.PerKey || w.waiting[0].PerKey) && x.msg.Subject != w.waiting[0].msg.Subject
-		if x.unknown != nil || bytes > w.sizer.maxGroupBytes() || mixed || !w.stream.FitsGroup(x.msg) {
-			return n
-		}
-	}
-	return most
 }
 
 // takeLocked removes and returns the first n waiting writes. If any of them was being delayed for an announced next
@@ -187,14 +180,14 @@ func (w *Writer) takeLocked(n int) []*write {
 func (w *Writer) sendSingle(x *write, onAnswer func(seq uint64)) {
 	sent := w.stream.Now()
 	answered := func(ack wire.PubAck, err error) {
-		fresh := err == nil && !ack.Duplicate
+		fresh, took := err == nil && !ack.Duplicate, w.stream.Now().Sub(sent)
 		var unsent []*write
 		// Answer first, so that a refused publish joins its wait list before further writes are sent.
 		x.answer(ack, err)
 		w.updateAndSend(func() {
 			w.singles--
 			if w.boundedLocked() {
-				w.sizer.recordLatency(w.stream.Now().Sub(sent))
+				w.sizer.recordLatency(took)
 			}
 			if err != nil && w.cautiousLocked() {
 				w.sampler.cautionEnds = w.stream.Now()
@@ -204,6 +197,7 @@ func (w *Writer) sendSingle(x *write, onAnswer func(seq uint64)) {
 				w.sizer.recordRecovered()
 			case fresh, err == nil && ack.Repeated:
 				w.sizer.recordStored(1)
+				w.sizer.recordRoundTrip(took)
 			default:
 				w.sizer.recordNotStored()
 			}
@@ -229,44 +223,5 @@ func (w *Writer) sendSingle(x *write, onAnswer func(seq uint64)) {
 		w.stream.Store(x.msg, window, answered)
 	} else {
 		answered(wire.PubAck{}, wire.ErrOutcomeUnknown)
-	}
-}
-
-// sendGroup sends the writes in list as one atomic batch, and answers each with its sequence. If the batch fails, it
-// queues the writes to be sent again.
-func (w *Writer) sendGroup(list []*write) {
-	messages, bytes := make([]*nats.Msg, len(list)), 0
-	for i, x := range list {
-		messages[i] = x.msg
-		bytes += wire.Size(x.msg)
-	}
-	id, sent := wire.NewGroupID(), w.stream.Now()
-	w.stream.WriteGroup(id, messages, func(last uint64, err error) {
-		if errors.Is(err, wire.ErrOutcomeUnknown) {
-			markUnknown(w.stream, id, list, sent)
-		}
-		if err != nil {
-			w.updateAndSend(func() { w.requeueLocked(list, err) })
-			return
-		}
-		for i, x := range list {
-			x.done(wire.PubAck{Sequence: last - uint64(len(list)-1-i), Count: len(list)}, nil)
-		}
-		w.updateAndSend(func() {
-			w.group = false
-			w.sizer.recordStored(len(list))
-			w.sizer.recordGroupSpeed(bytes, w.stream.Now().Sub(sent))
-		})
-	})
-}
-
-// requeueLocked puts the writes of a failed batch back at the front of the waiting list. If the batch failed because of
-// a duplicate, it halves the batch size. After any other error, it turns batching off for a while.
-func (w *Writer) requeueLocked(list []*write, err error) {
-	w.group, w.waiting = false, slices.Concat(list, w.waiting)
-	if errors.Is(err, wire.ErrDuplicateInGroup) {
-		w.sizer.halve(len(list))
-	} else {
-		w.sizer.avoidGroups()
 	}
 }

@@ -134,7 +134,7 @@ func failed(outcomes []*outcome) (n int) {
 }
 
 func TestGuaranteesUnderDuplicatesLimitsAndSilence(t *testing.T) {
-	groups, broken := 0, 0
+	groups, opened, broken := 0, 0, 0
 	seeds := longtest.Size(60, 240)
 	for seed := range uint64(seeds) {
 		t.Run(fmt.Sprint("seed", seed), func(t *testing.T) {
@@ -162,14 +162,17 @@ func TestGuaranteesUnderDuplicatesLimitsAndSilence(t *testing.T) {
 			if len(s.staged) > 0 && !s.full() {
 				t.Errorf("%d broken groups were never abandoned", len(s.staged))
 			}
+			if len(s.open) > 0 && !s.full() {
+				t.Errorf("%d groups were left open", len(s.open))
+			}
 			if s.sync == 0 && len(s.groups) > 0 {
 				t.Errorf("%d groups went to a server that does not sync", len(s.groups))
 			}
-			groups, broken = groups+len(s.groups), broken+s.broken
+			groups, opened, broken = groups+len(s.groups), opened+s.openings, broken+s.broken
 		})
 	}
-	if groups < 1000*seeds/240 || broken < 10*seeds/240 {
-		t.Errorf("the runs had only %d groups, of which %d broke", groups, broken)
+	if groups < 1000*seeds/240 || opened < 100*seeds/240 || broken < 10*seeds/240 {
+		t.Errorf("the runs had only %d groups, of which %d were opened early and %d broke", groups, opened, broken)
 	}
 }
 
@@ -311,8 +314,9 @@ func (refusing) Store(_ *nats.Msg, _ time.Duration, done func(wire.PubAck, error
 func (refusing) WriteGroup(_ string, _ []*nats.Msg, done func(uint64, error)) {
 	done(0, wire.ErrUnavailable)
 }
-func (refusing) Now() time.Time                  { return time.Now() }
-func (refusing) After(d time.Duration, f func()) { time.AfterFunc(d, f) }
+func (refusing) OpenGroup(_ string, _ *nats.Msg, done func(error)) { done(wire.ErrUnavailable) }
+func (refusing) Now() time.Time                                    { return time.Now() }
+func (refusing) After(d time.Duration, f func())                   { time.AfterFunc(d, f) }
 
 func TestAnswersOnTheCallersGoroutine(t *testing.T) {
 	w := New(refusing{newServer(1, 0)})
