@@ -59,7 +59,7 @@ func TestBadTracesNameTheirFault(t *testing.T) {
 func TestAzureTraces(t *testing.T) {
 	dir := os.Getenv("FAIRLEAD_TRACES")
 	if dir == "" {
-		t.Skip("set FAIRLEAD_TRACES to a folder with the traces that docs/replay.md describes")
+		t.Skip("set FAIRLEAD_TRACES to a folder with the traces that this package's README.md describes")
 	}
 	for name, want := range map[string][]float64{
 		"azure-functions-2019.csv": {54, 45, 23},
