@@ -40,6 +40,18 @@ func (c *Capsule) Slots(queue string) spare.Report {
 	return spare.Report{Slots: max(slots, 0), Unknown: !known}
 }
 
+// ProvenSlots returns how many jobs of the named queue the capsule runs, plus those that its open pulls ask for.
+func (c *Capsule) ProvenSlots(queue string) int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, s := range c.sources {
+		if s.name == queue && !c.draining && !c.standsBy(s) {
+			return s.load.Unsettled() + c.currentOffer(nil, time.Now()).credit
+		}
+	}
+	return 0
+}
+
 // standsBy reports whether the capsule leaves the queue's jobs to others, and takes only an occasional one.
 func (c *Capsule) standsBy(s *source) bool { return s.standby || c.takesOneJob(s) }
 

@@ -46,7 +46,8 @@ type Options struct {
 	// BackupHold reports whether a running backup has asked leaders to keep finished messages. It may be nil.
 	BackupHold func() bool
 	// Slots returns how many of the queue's jobs this agent's workers can run at once. If it is nil, that is unknown.
-	Slots func() spare.Report
+	// adopted counts the jobs that they got from an earlier agent process.
+	Slots func(adopted int) spare.Report
 	// Advised is called when the leader's advice about isolated jobs changes. It may be nil.
 	Advised func(queue.Advice)
 
@@ -161,7 +162,7 @@ func (m *Member) ask(r Request, done func(*Answer), work func()) {
 	r.Term, r.Boot = m.term, m.o.Boot
 	// Until the member is set up, it knows only its own file, and the definition in force may differ.
 	if (m.o.Definition.KeepsSpareSlots() || !m.setUp) && m.o.Slots != nil && r.concernsWorkers() {
-		r.Slots = new(m.o.Slots())
+		r.Slots = new(m.o.Slots(m.held.Adopted()))
 	}
 	now := m.w.Now()
 	// If a leader was known, it may execute this request, even if a later request finds no leader.

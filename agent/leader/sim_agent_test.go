@@ -123,7 +123,7 @@ func (s *sim) start(name int) {
 	a.member = NewMember(Options{
 		Definition: s.def, Agent: a.boot, Boot: a.boot, World: a, Beat: s.w.beat, Patience: s.w.patience, Sync: s.w.sync, Snapshot: 2000, Litter: 3,
 		Watch: s.w.sole && name > 0, Revoked: a.revoke, Work: a.work, disabledRules: s.broken, Logger: s.logger(a),
-		Slots: func() spare.Report {
+		Slots: func(int) spare.Report {
 			if a.draining {
 				return spare.Report{}
 			}

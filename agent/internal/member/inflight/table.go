@@ -16,6 +16,7 @@ type Job struct {
 	risk     queue.Risk
 	settling bool // its settlement is in flight, and the response will give the outcome
 	local    bool // only this agent still counts its slot; an older leader frees a cancelled job's slot at once
+	adopted  bool // another agent process has delivered it
 	revoked  atomic.Bool
 	vacated  atomic.Bool
 	load     *Load   // nil until it is assigned
@@ -65,7 +66,13 @@ func (j *Job) countUnsettled(n int64) {
 }
 
 // Table holds one queue's jobs that are in flight at this agent. The zero value is empty.
-type Table struct{ jobs map[uint64]*Job }
+type Table struct {
+	jobs    map[uint64]*Job
+	adopted int
+}
+
+// Adopted returns the number of jobs that another agent process has delivered. No capsule counts them.
+func (t *Table) Adopted() int { return t.adopted }
 
 // Add inserts the jobs that the leader delivered in one response, and returns their entries in the same order. Each
 // entry replaces any earlier delivery of the same job.
@@ -87,7 +94,8 @@ func (t *Table) Adopt(seq uint64, token journal.Delivery, take uint64) {
 		j.take = max(j.take, take)
 		return
 	}
-	t.put(seq, &Job{take: take, token: token})
+	t.put(seq, &Job{take: take, token: token, adopted: true})
+	t.adopted++
 }
 
 // Settling tells the table that a delivery's result (an ack, nack, reject or snooze) was sent to the leader. From then
@@ -173,6 +181,9 @@ func (t *Table) remove(seq uint64) {
 		return
 	}
 	delete(t.jobs, seq)
+	if j.adopted {
+		t.adopted--
+	}
 	if j.load != nil {
 		j.leave()
 		j.worker.release(j.risk)

@@ -105,9 +105,17 @@ func (n *Node) wakeCapsules(queue string) {
 }
 
 // slotsFor returns how many of a queue's jobs the workers of all capsules can run at once.
-func (n *Node) slotsFor(queue string) (sum spare.Report) {
+//
+// A worker that is full of adopted jobs sends no pull, so it has not declared its slots. They must count all the same,
+// or the leader would subtract those jobs from the free slots of other workers.
+func (n *Node) slotsFor(queue string, adopted int) (sum spare.Report) {
+	proven := adopted
 	for _, c := range n.Readers(queue) {
 		sum = sum.Add(c.Slots(queue))
+		if adopted > 0 {
+			proven += c.ProvenSlots(queue)
+		}
 	}
+	sum.Slots = max(sum.Slots, proven)
 	return sum
 }

@@ -111,7 +111,7 @@ func (n *Node) newMember(q config.Queue) (*MemberHandle, error) {
 				c.Advise(q.Name, advice)
 			}
 		},
-		Slots:         func() spare.Report { return n.slotsFor(q.Name) },
+		Slots:         func(adopted int) spare.Report { return n.slotsFor(q.Name, adopted) },
 		Assigned:      func(key string) string { return n.AssignedPlan(q.Name, key).Plan },
 		TicksUnderWay: s.Ticks.Of,
 		BackupHold:    n.shared.backups.Active,
