@@ -12,7 +12,6 @@ import (
 	"github.com/fairlead/fairlead/agent/broker/headers"
 	"github.com/fairlead/fairlead/agent/broker/names"
 	"github.com/fairlead/fairlead/agent/broker/wire"
-	"github.com/fairlead/fairlead/agent/internal/core/storage"
 	"github.com/fairlead/fairlead/agent/internal/nats/eventstream"
 	"github.com/fairlead/fairlead/config"
 )
@@ -40,7 +39,7 @@ func (c *Client) Emit(ctx context.Context, p Publication, subscribers []config.Q
 		return Receipt{}, err
 	}
 	claimOfID := &nats.Msg{Subject: c.names.EventClaim(), Header: nats.Header{headers.MsgID: {name}}}
-	permits, err := c.admitEvent(m, token, storage.PublishLimit(true, p.FromHandler), subscribers)
+	permits, err := c.admitEvent(m, token, &p, subscribers)
 	for _, permit := range permits {
 		cancel := permit.AwaitCopy()
 		defer func() {

@@ -56,6 +56,9 @@ type Publication struct {
 	More bool
 	// FromHandler is true if the publish continues the work of a job that is running at this agent. It is not stored.
 	FromHandler bool
+	// FanOut is all that such a job has published in this run, or zero if the publish comes from no job. Even without
+	// FromHandler, a store may admit that much beyond the tenant's share. It is not stored.
+	FanOut api.Amount
 
 	// single is true if the job is not part of a batch. It then need not be ordered with other publishes, and the leader
 	// reads it individually.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/broker/headers"
 	"github.com/fairlead/fairlead/agent/broker/internal/lanes"
 	"github.com/fairlead/fairlead/agent/broker/names"
@@ -79,7 +80,10 @@ func (j *publishOp) isDelayed() bool { return j.At.After(j.now) }
 
 // shareLimit returns the tenant's pressure from which this publish is refused.
 func (j *publishOp) shareLimit() storage.Pressure {
-	return storage.PublishLimit(j.queue.FairShare.Storage, j.FromHandler)
+	if j.isDelayed() {
+		return j.c.shareLimit(j.queue, api.StoreDelayed, &j.Publication)
+	}
+	return j.c.shareLimit(j.queue, api.StoreJobs, &j.Publication)
 }
 
 // runSlowPath performs a publish that has to ask the leader or wait for earlier publishes. It blocks until the publish

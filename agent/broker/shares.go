@@ -126,15 +126,22 @@ func (c *Client) waitForCopies() {
 	}
 }
 
-// admitEvent returns an error if the tenant of the event m has reached the limit in a subscriber's jobs, even after that queue
+// shareLimit returns the tenant's pressure from which one of the queue's stores refuses p.
+func (c *Client) shareLimit(q *config.Queue, store api.Store, p *Publication) storage.Pressure {
+	continuesWork := p.FromHandler || p.FanOut.Count > 0 && c.Shares(q.Name).meters[store].LastSeen().AdmitsFanOut(p.FanOut)
+	return storage.PublishLimit(q.FairShare.Storage, continuesWork)
+}
+
+// admitEvent returns an error if the tenant of the event m has reached its limit in a subscriber's jobs, even after that queue
 // has removed its finished jobs. The caller must end the permits, also after an error.
-func (c *Client) admitEvent(m *nats.Msg, token string, limit storage.Pressure, subscribers []config.Queue) (permits []shares.Permit, err error) {
+func (c *Client) admitEvent(m *nats.Msg, token string, p *Publication, subscribers []config.Queue) (permits []shares.Permit, err error) {
 	for i := range subscribers {
 		q := &subscribers[i]
 		if !q.FairShare.Storage {
 			continue
 		}
 		meter, size := c.Shares(q.Name).meters[api.StoreJobs], int64(m.Size()+q.SubscriptionBytes())
+		limit := c.shareLimit(q, api.StoreJobs, p)
 		permit, ok := meter.Admit(token, size, limit)
 		if !ok && c.publisherOf(q.Name).AskLeader(lanes.CapacityRequest{}) == lanes.Freed {
 			permit, ok = meter.Admit(token, size, limit)

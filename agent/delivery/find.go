@@ -33,16 +33,18 @@ func (b *Book) Find(token string) (*broker.Message, api.Status) {
 	return nil, api.StatusUnknown
 }
 
-// CountPublish counts a publish that the handler of the delivery with the given token has sent. It reports whether the
-// publish continues that job's work. That requires that this agent holds the delivery, and that the app may go on.
-func (b *Book) CountPublish(token string, p *broker.Publication) (continuesWork bool) {
+// CountPublish counts a publish that the handler of the delivery with the given token has sent. It sets
+// p.FromHandler and p.FanOut. That requires that this agent holds the delivery, and that the app may go on.
+func (b *Book) CountPublish(token string, p *broker.Publication) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	e := b.byToken[token]
 	if e == nil || e.status(b.now()) != api.StatusOK {
-		return false
+		return
 	}
-	return p.Headers[api.RetryHeader] != "" || e.followUps.Add(len(p.Data)) // a job must be able to retry after its import was refused
+	// A job must be able to retry after its import was refused.
+	p.FromHandler = p.Headers[api.RetryHeader] != "" || e.followUps.Add(len(p.Data))
+	p.FanOut = e.followUps.Total()
 }
 
 // Tracks reports whether the delivery m is running at this agent. If so, the Observer will be told of its end.

@@ -40,9 +40,11 @@ func (x *exchange) takeDelivery() string {
 	return token
 }
 
-// markFollowUp sets p.FromHandler if the publish continues the work of the delivery with the given token.
+// markFollowUp records in p whether the publish continues the work of the delivery with the given token.
 func (x *exchange) markFollowUp(p *broker.Publication, token string) {
-	p.FromHandler = token != "" && x.Book != nil && x.Book.CountPublish(token, p)
+	if token != "" && x.Book != nil {
+		x.Book.CountPublish(token, p)
+	}
 }
 
 // handlePublish stores the request body as one job in the queue.

@@ -40,8 +40,9 @@ func PublishLimit(shared, continuesWork bool) Pressure {
 	return AtShare
 }
 
-// A handler's first publishes are follow-ups, which continue its work. The rest are an import. If imports got more room
-// too, each would take seven eighths of what is free, and three of them would lock all other tenants out.
+// A handler's first publishes are follow-ups, which continue its work. So does a modest fan-out; see
+// [Store.AdmitsFanOut]. The rest are an import. If imports got more room too, each would take seven eighths of what is
+// free, and three of them would lock all other tenants out.
 const (
 	followUpJobs  = 8         // this many are follow-ups, whatever their size
 	followUpBytes = 128 << 10 // and so are further ones, up to this total
@@ -58,6 +59,9 @@ func (f *FollowUps) Add(size int) bool {
 	f.bytes += int64(size) + jobOverhead
 	return f.jobs <= followUpJobs || f.bytes <= followUpBytes
 }
+
+// Total returns all that was counted.
+func (f *FollowUps) Total() api.Amount { return api.Amount{Count: f.jobs, Bytes: f.bytes} }
 
 // Store is the state of something that tenants share. A limit of 0 or less means that there is none.
 type Store struct{ Used, Limit api.Amount }
@@ -98,6 +102,12 @@ func (s Store) PressureOf(held api.Amount) Pressure {
 func (s Store) IsSmall(held api.Amount) bool {
 	small := func(held, limit int64) bool { return limit <= 0 || held*100 < limit }
 	return small(held.Count, s.Limit.Count) && small(held.Bytes, s.Limit.Bytes)
+}
+
+// AdmitsFanOut reports whether a handler that has published the given amount still continues its work. Many small
+// fan-outs can add up to an import, so they get no more room once all tenants together have exhausted the store.
+func (s Store) AdmitsFanOut(published api.Amount) bool {
+	return s.IsSmall(published) && s.PressureOf(s.Used) < Exhausted
 }
 
 // PressureUnlessSmall is like [Store.PressureOf], but returns 0 for a small amount.
