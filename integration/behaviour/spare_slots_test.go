@@ -1,63 +1,41 @@
 package behaviour
 
 import (
-	"context"
 	"fmt"
-	"log/slog"
 	"strings"
-	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
-	"github.com/fairlead/fairlead/client"
 	"github.com/fairlead/fairlead/integration/internal/harness"
 )
 
 // hangingFleet runs the queue from init on several agents. The jobs of the tenant "busy" hang until their worker stops.
 type hangingFleet struct {
 	*sharedQueue
-	hanging, quietRuns atomic.Int64
+	workers harness.HangingWorkers
 }
 
 func startHangingFleet(t *testing.T, agents int) *hangingFleet {
-	return &hangingFleet{sharedQueue: startShared(t, harness.StartNATS(t).URL, agents, starterQueue(t))}
+	return &hangingFleet{
+		sharedQueue: startShared(t, harness.StartNATS(t).URL, agents, starterQueue(t)),
+		workers:     harness.HangingWorkers{QuietTime: 100 * time.Millisecond, StopTime: time.Second},
+	}
 }
 
-// startWorker starts a Go worker at an agent. The returned function stops it, and waits for that.
 func (f *hangingFleet) startWorker(a *harness.Agent, slots int) (stop func()) {
-	ctx, cancel := context.WithCancel(f.Context())
-	handler := func(_ context.Context, m *client.Message) error {
-		if m.Key != "busy" {
-			time.Sleep(100 * time.Millisecond)
-			f.quietRuns.Add(1)
-			return nil
-		}
-		f.hanging.Add(1)
-		defer f.hanging.Add(-1)
-		<-ctx.Done()
-		time.Sleep(time.Second) // the worker stops pulling first, and interrupts its jobs later
-		return client.RetryAfter(0, ctx.Err())
-	}
-	var worker sync.WaitGroup
-	worker.Go(func() {
-		_ = harness.ClientOf(a.Socket).Work(ctx, "q", slots, handler, client.Logger(slog.New(slog.DiscardHandler))) // it ends with ctx
-	})
-	stop = func() { cancel(); worker.Wait() }
-	f.Cleanup(stop)
-	return stop
+	return f.workers.Start(f.T, a, slots)
 }
 
 // wantServed checks how many jobs hang, and that a quiet tenant's job runs beside them within a second.
 func (f *hangingFleet) wantServed(when string, a *harness.Agent, hanging int64) {
 	f.Helper()
 	time.Sleep(3 * time.Second)
-	harness.Equal(f.T, "the hanging jobs "+when, f.hanging.Load(), hanging)
-	before := f.quietRuns.Load()
+	harness.Equal(f.T, "the hanging jobs "+when, f.workers.Hanging.Load(), hanging)
+	before := f.workers.QuietRuns.Load()
 	a.Publish("q", "", api.HeaderKey, "quiet")
 	time.Sleep(time.Second)
-	harness.Equal(f.T, "the quiet tenant's runs "+when, f.quietRuns.Load()-before, 1)
+	harness.Equal(f.T, "the quiet tenant's runs "+when, f.workers.QuietRuns.Load()-before, 1)
 }
 
 func TestAHangingTenantStopsNobodyWhileTheFleetChanges(t *testing.T) {
@@ -109,7 +87,7 @@ func TestALoneTenantFillsEverySlot(t *testing.T) {
 		f.startWorker(f.agents[0], 4)
 		f.startWorker(f.agents[1], 4)
 		time.Sleep(time.Second)
-		harness.Equal(t, "the running jobs", f.hanging.Load(), 8)
+		harness.Equal(t, "the running jobs", f.workers.Hanging.Load(), 8)
 	})
 }
 
@@ -123,7 +101,7 @@ func TestNoSlotIsKeptBesideAWorkerThatDeclaresNone(t *testing.T) {
 		f.wantServed("after the burst", a, 3)
 		a.App("q").Hold(2)
 		time.Sleep(2 * time.Second)
-		harness.Equal(t, "the hanging jobs", f.hanging.Load(), 4)
+		harness.Equal(t, "the hanging jobs", f.workers.Hanging.Load(), 4)
 		harness.Equal(t, "the status says why", a.HasWarning("spare_slots has no effect", api.HeaderSlots), true)
 	})
 }
