@@ -52,12 +52,20 @@ jobs:
         with:
           go-version: "1.26"
           cache: false # its key is the same for all stages, so the quickest stage would fill it
+      # GitHub never updates a cache, so the key has the day, and each day builds on the latest cache. Each month starts afresh,
+      # which drops the modules and tools that are no longer used.
+      - id: date
+        run: date --utc '+month=%Y-%m%nday=%d' >>"$GITHUB_OUTPUT"
       - uses: actions/cache@v4
         with:
           path: |
             ~/.cache/go-build
+            ~/.cache/golangci-lint
             ~/go/pkg/mod
-          key: go-${{ matrix.stage }}-${{ hashFiles('**/go.sum', '.ci/releases', '.ci/frameworks') }}
+          key: go-${{ matrix.stage }}-${{ steps.date.outputs.month }}-${{ steps.date.outputs.day }}-${{ hashFiles('**/go.sum', '.ci/releases', '.ci/frameworks') }}
+          restore-keys: go-${{ matrix.stage }}-${{ steps.date.outputs.month }}-
+      # Go does not see the files that a test's child processes read, so an earlier pass proves nothing.
+      - run: go clean -testcache
       - uses: actions/setup-node@v5
         with:
           node-version: "20"
