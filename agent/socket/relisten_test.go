@@ -72,7 +72,10 @@ func TestRelistenWaitsForAListenerWithoutALock(t *testing.T) {
 func TestRelistenRefusesAnotherUsersFolder(t *testing.T) {
 	l, dir := listenerWithoutFolder(t)
 	wantFileError(t, os.Mkdir(dir, 0o777), nil)
-	if os.Chown(dir, os.Geteuid()+1, -1) != nil {
+	if err := os.Chown(dir, os.Geteuid()+1, -1); err != nil {
+		if os.Getenv("CI") != "" {
+			t.Fatal("needs root:", err)
+		}
 		t.Skip("needs root")
 	}
 	if err := l.relisten(); err == nil || len(files(t, dir)) > 0 {

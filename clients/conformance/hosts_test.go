@@ -215,7 +215,7 @@ func TestAsTheFirstProcess(t *testing.T) {
 		unavailable(t, "unshare is missing: install util-linux")
 	}
 	if out, err := exec.Command(unshare[0], append(unshare[1:], "true")...).CombinedOutput(); err != nil {
-		t.Skipf("this machine allows no process namespace: %v: %s", err, out)
+		unavailable(t, fmt.Sprintf("this machine allows no process namespace: %v: %s", err, out))
 	}
 	runCases(t, []testCase{{name: "process 1 blocks for ever", queue: oneAttempt + ", timeout: 4s", run: func(s *scene) {
 		s.command = slices.Concat(unshare, s.command)

@@ -19,7 +19,7 @@ import (
 func TestUsersDoWhatTheyMay(t *testing.T) {
 	harness.Parallel(t)
 	if os.Getuid() != 0 {
-		t.Skip("only root can be several users")
+		harness.SkipUnlessCI(t, "only root can be several users")
 	}
 	const web, worker, stranger, outsider = 12001, 12002, 12003, 12004
 	dir := harness.TempDir(t)

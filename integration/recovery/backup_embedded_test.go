@@ -93,7 +93,7 @@ func TestAStoreWithoutASocketIsBackedUpThroughItsPort(t *testing.T) {
 // The agent could not read the files that root's server would create.
 func TestRootDoesNotOpenTheStoreOfAnotherUser(t *testing.T) {
 	if os.Geteuid() != 0 {
-		t.Skip("only root can give a store to another user")
+		harness.SkipUnlessCI(t, "only root can give a store to another user")
 	}
 	harness.Parallel(t)
 	store, backup := harness.TempDir(t), harness.TempDir(t)

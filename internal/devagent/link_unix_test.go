@@ -50,7 +50,10 @@ func TestOnlyAPrivateFolderCounts(t *testing.T) {
 			must(t, os.Symlink(linkDir()+"x", linkDir()))
 		},
 		"another user's": func(t *testing.T) {
-			if os.Chown(linkDir(), os.Geteuid()+1, -1) != nil {
+			if err := os.Chown(linkDir(), os.Geteuid()+1, -1); err != nil {
+				if os.Getenv("CI") != "" {
+					t.Fatal("needs root:", err)
+				}
 				t.Skip("needs root")
 			}
 		},

@@ -67,7 +67,7 @@ func TestComposeQueuesCanBeRenamedAndAdded(t *testing.T) {
 
 func runCompose(t *testing.T, queue, moreQueues string) {
 	if _, err := exec.LookPath("curl"); err != nil {
-		t.Skip("there is no curl here")
+		skipUnlessCI(t, "there is no curl here")
 	}
 	dir, err := os.MkdirTemp("", "fl") // a socket's path is short
 	if err != nil {

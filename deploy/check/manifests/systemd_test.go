@@ -1,6 +1,7 @@
 package manifests
 
 import (
+	"os"
 	"os/exec"
 	"regexp"
 	"strconv"
@@ -8,12 +9,21 @@ import (
 	"testing"
 )
 
+// skipUnlessCI skips a test that lacks a tool. CI must have everything, so there it fails.
+func skipUnlessCI(t *testing.T, why string) {
+	t.Helper()
+	if os.Getenv("CI") == "true" {
+		t.Fatal(why)
+	}
+	t.Skip(why)
+}
+
 // systemd takes the unit: it knows every setting in it, and thinks well of what is closed.
 func TestSystemdTakesTheUnit(t *testing.T) {
 	unit := strings.ReplaceAll(read(t, "systemd/fairlead.service"), "/usr/bin/fairlead", fairlead)
 	analyze, err := exec.LookPath("systemd-analyze")
 	if err != nil {
-		t.Skip("there is no systemd-analyze here")
+		skipUnlessCI(t, "there is no systemd-analyze here")
 	}
 	file := write(t, t.TempDir(), "fairlead.service", unit)
 	said := must(t, nil, analyze, "verify", file)
@@ -26,7 +36,7 @@ func TestSystemdTakesTheUnit(t *testing.T) {
 	}
 	level := regexp.MustCompile(`Overall exposure level[^:]*: ([0-9.]+)`).FindStringSubmatch(must(t, nil, analyze, "security", "--offline=true", file))
 	if level == nil {
-		t.Skip("systemd-analyze security does not work here")
+		skipUnlessCI(t, "systemd-analyze security does not work here")
 	}
 	if exposure, err := strconv.ParseFloat(level[1], 64); err != nil || exposure > 2 {
 		t.Errorf("the unit's exposure is %s", level[1])

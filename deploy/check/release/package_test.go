@@ -80,6 +80,9 @@ func addExternalNATS(t *testing.T, dir string) {
 func underSystemd(t *testing.T, files, command string) {
 	t.Helper()
 	if _, err := exec.LookPath("systemctl"); err != nil {
+		if os.Getenv("CI") == "true" {
+			t.Fatal(err)
+		}
 		t.Skip("there is no systemd here")
 	}
 	out := t.TempDir()
