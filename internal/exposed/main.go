@@ -8,6 +8,10 @@
 //	go run ./internal/exposed MODULE_FOLDER
 //
 // Each line names one member and its type. Internal types appear without their package, so that the list survives a move.
+//
+//	go run ./internal/exposed --new-names LIST RELEASE_FOLDER [SUPPORTED_PACKAGE ...]
+//
+// This form fails unless the file LIST gives a reason for each name that the other public packages have gained since a release.
 package main
 
 import (
@@ -27,23 +31,30 @@ import (
 const module = "github.com/fairlead/fairlead/"
 
 func main() {
-	if len(os.Args) != 2 {
-		log.Fatal("usage: exposed MODULE_FOLDER")
+	log.SetFlags(0)
+	var err error
+	switch args := os.Args[1:]; {
+	case len(args) == 1:
+		err = printMembers(args[0])
+	case len(args) >= 3 && args[0] == "--new-names":
+		err = checkNewNames(args[1], args[2], args[3:])
+	default:
+		err = errors.New("usage: exposed MODULE_FOLDER, or exposed --new-names LIST RELEASE_FOLDER [SUPPORTED_PACKAGE ...]")
 	}
-	packages, err := loadPublic(os.Args[1])
 	if err != nil {
 		log.Fatal(err)
 	}
-	w := walker{seen: map[types.Type]bool{}}
-	for _, p := range packages {
-		for _, name := range p.Scope().Names() {
-			if token.IsExported(name) {
-				w.walk(p.Scope().Lookup(name).Type())
-			}
-		}
+}
+
+func printMembers(dir string) error {
+	packages, err := loadPublic(dir)
+	if err != nil {
+		return err
 	}
-	slices.Sort(w.lines)
-	fmt.Fprintln(os.Stdout, strings.Join(slices.Compact(w.lines), "\n"))
+	lines := walkPackages(packages).lines
+	slices.Sort(lines)
+	fmt.Fprintln(os.Stdout, strings.Join(slices.Compact(lines), "\n"))
+	return nil
 }
 
 // loadPublic compiles the module in dir, and returns the packages that other modules can import.
@@ -80,7 +91,20 @@ func isInternal(path string) bool { return strings.Contains(path, "/internal/") 
 // walker visits every type of the module that a program can reach from the exported names.
 type walker struct {
 	seen  map[types.Type]bool
+	named []*types.Named // the module's own types
 	lines []string
+}
+
+func walkPackages(packages []*types.Package) *walker {
+	w := &walker{seen: map[types.Type]bool{}}
+	for _, p := range packages {
+		for _, name := range p.Scope().Names() {
+			if token.IsExported(name) {
+				w.walk(p.Scope().Lookup(name).Type())
+			}
+		}
+	}
+	return w
 }
 
 func (w *walker) walk(t types.Type) {
@@ -116,6 +140,7 @@ func (w *walker) walkNamed(t *types.Named) {
 	if p == nil || !strings.HasPrefix(p.Path(), module) {
 		return
 	}
+	w.named = append(w.named, t)
 	w.walk(t.Underlying())
 	for _, member := range exportedMembers(t) {
 		if isInternal(p.Path()) {
