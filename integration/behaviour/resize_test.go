@@ -248,6 +248,19 @@ func TestAQueueServesWhileNATSRefusesEveryUpdate(t *testing.T) {
 	harness.Equal(t, "the new age", q.info("FL_HISTORY_q").Config.MaxAge, 48*time.Hour)
 }
 
+func TestAFirstScheduleWhileNATSCreatesNoStream(t *testing.T) {
+	harness.Virtually(t, func(t *testing.T) {
+		const yaml = "queues: [{name: jobs, limits: {max_bytes: 32MiB, max_schedules_per_key: 1}}]"
+		server := harness.StartNATSWith(t, accountWith("max_file: 64MB"))
+		harness.StartAgent(t, harness.Settings{NATS: server.URL, YAML: yaml}).Stop()
+		limitAccount(server, "20MB")
+		a := harness.StartAgent(t, harness.Settings{NATS: server.URL, YAML: yaml})
+		a.SetSchedule("acme", "report", "tick", "Fairlead-Cron", "* * * * *")
+		time.Sleep(time.Minute)
+		harness.Equal(t, "the scheduled job", harness.Payloads(a.App("jobs").Hold(1))[0], "tick")
+	})
+}
+
 // The queue would never get an event that is accepted meanwhile.
 func TestARefusedSubscriptionAcceptsNoEvents(t *testing.T) {
 	harness.Virtually(t, func(t *testing.T) {

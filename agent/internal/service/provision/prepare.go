@@ -72,3 +72,22 @@ func (r *Reconciler) ensureEvents(ctx context.Context) error {
 	}
 	return err
 }
+
+// prepareSchedules creates the schedule streams of the queues whose apps may set schedules, but have not yet. By the
+// first schedule, an external NATS may have restarted with less room than its streams reserve, and would create no more.
+// A queue that has had schedules is left out, because a new stream would hide their loss.
+func (r *Reconciler) prepareSchedules(ctx context.Context, defs []config.Queue) {
+	c := r.node.Client
+	var queues []config.Queue
+	for _, def := range defs {
+		if _, used := c.Schedules(def.Name).Summary(); !used && def.Limits.MaxSchedulesPerKey > 0 {
+			queues = append(queues, def)
+		}
+	}
+	if len(queues) == 0 || r.options.NoSetup || c.Connection().Embedded {
+		return
+	}
+	if err := c.Streams.SetUpSchedules(ctx, queues); err != nil {
+		r.node.Log.Warn("the stream for schedules could not be set up; the queue works without it", "error", err)
+	}
+}

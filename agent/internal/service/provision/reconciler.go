@@ -246,7 +246,11 @@ func (r *Reconciler) applyDefinitions(ctx context.Context) error {
 	})
 	_ = inspections.Wait() // checkStreams repeats an inspection that failed
 	r.node.UpdateBackOff() // a queue may have gained or lost its single active consumer
-	return errors.Join(errs...)
+	if err := errors.Join(errs...); err != nil {
+		return err
+	}
+	r.prepareSchedules(ctx, due)
+	return nil
 }
 
 // pendingDefinitions returns the queue definitions that still have to be applied, because they have changed or a new
