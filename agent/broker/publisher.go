@@ -11,6 +11,7 @@ import (
 	"github.com/fairlead/fairlead/agent/broker/internal/groupcommit"
 	"github.com/fairlead/fairlead/agent/broker/internal/lanes"
 	"github.com/fairlead/fairlead/agent/broker/wire"
+	"github.com/fairlead/fairlead/agent/internal/core/delayed"
 	"github.com/fairlead/fairlead/agent/internal/core/storage"
 	"github.com/fairlead/fairlead/agent/leader"
 	"github.com/fairlead/fairlead/agent/queue"
@@ -81,6 +82,8 @@ func (c *Client) enterRetry(q config.Queue, m *nats.Msg, done func(wire.PubAck, 
 }
 
 func (c *Client) enterWith(q *config.Queue, rules lanes.Rules, m *nats.Msg, done func(wire.PubAck, error)) {
+	// The job can be cancelled while its copy waits, and the leader does not remember that forever.
+	rules.Terms.Deadline = time.Now().Round(0).Add(delayed.CopyStepTimeout)
 	// A write without an id or an order never has to wait for its ticket.
 	ticket, _ := c.publisherOf(q.Name).Arrive(lanes.Publish{Lane: laneOf(q, tokenOf(m))})
 	ticket.Store(m, rules, done)

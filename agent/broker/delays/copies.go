@@ -31,6 +31,8 @@ var (
 	errOldLeader = wire.Explain(wire.ErrUnavailable, "the queue's leader runs an older version of Fairlead")
 	// errOutdated means that the due jobs must be read again, usually because the leader has changed since the read.
 	errOutdated = wire.Explain(wire.ErrUnavailable, "the queue's leader refused an outdated list of due jobs")
+	// errExpiredPermit means that the mover has stalled after it asked the leader. The job may have been cancelled since.
+	errExpiredPermit = wire.Explain(wire.ErrUnavailable, "the leader's permission to enqueue a due job has expired")
 )
 
 // transfer is the state of one due job while it is moved from the delay stream into its queue.
@@ -48,6 +50,7 @@ func (t *transfer) isActive() bool { return t.original != nil && t.err == nil }
 // move moves a batch of due jobs into the queue, and returns the result for each job. It reads the originals, asks the
 // leader which jobs may enter, stores their copies in order, and then deletes the originals.
 func (m *mover) move(ctx context.Context, def config.Queue, list []pick) ([]transfer, error) {
+	began := time.Now().Round(0) // the wall clock also counts the time for which the machine is suspended
 	batch, err := m.prepare(ctx, def, list)
 	if errors.Is(err, errOutdated) { // a failover must not fail an operator's wake
 		batch, err = m.prepare(ctx, def, list)
@@ -58,6 +61,10 @@ func (m *mover) move(ctx context.Context, def config.Queue, list []pick) ([]tran
 	var all sync.WaitGroup
 	for i := range batch {
 		if t := &batch[i]; t.isActive() {
+			if time.Since(began) >= delayed.CopyStepTimeout {
+				t.err = errExpiredPermit
+				continue
+			}
 			all.Add(1)
 			enter := m.Enter
 			if names.IsRetryHandle(t.Handle) && m.EnterRetry != nil {

@@ -82,7 +82,8 @@ func (w *Wire) StoreFull() error {
 func (w *Wire) Store(m *nats.Msg, window time.Duration, done func(PubAck, error)) {
 	s := &retryingWrite{wire: w, first: nats.Msg{Subject: m.Subject, Header: m.Header, Data: m.Data}, done: done}
 	if window > 0 { // the last try must arrive within the window
-		s.retryUntil = time.Now().Add(window - Wait(int64(len(m.Data))))
+		// The wall clock also counts the time for which the machine is suspended.
+		s.retryUntil = time.Now().Round(0).Add(window - Wait(int64(len(m.Data))))
 	}
 	w.Write(&s.first, s.handleResult)
 }

@@ -26,7 +26,7 @@ func (w *Writer) groupableLocked() int {
 	for n, x := range w.waiting[:most] {
 		bytes += wire.Size(x.msg)
 		mixed := (w.sizer.OneSubject || x.PerKey || w.waiting[0].PerKey) && x.msg.Subject != w.waiting[0].msg.Subject
-		if x.unknown != nil || bytes > w.sizer.maxGroupBytes() || mixed || !w.stream.FitsGroup(x.msg) {
+		if x.unknown != nil || x.isOverdue(w.stream) || bytes > w.sizer.maxGroupBytes() || mixed || !w.stream.FitsGroup(x.msg) {
 			return n
 		}
 	}

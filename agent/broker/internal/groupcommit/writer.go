@@ -1,6 +1,7 @@
 package groupcommit
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -36,11 +37,16 @@ type Stream interface {
 // errNotSent fails the writes that were queued behind a write that the server did not answer. They were never sent.
 var errNotSent = fmt.Errorf("%w: the server has not answered earlier writes", wire.ErrUnavailable)
 
+// errOverdue fails a write that could not be sent before its deadline.
+var errOverdue = fmt.Errorf("%w: the write has waited too long to be sent", wire.ErrUnavailable)
+
 // WriteOptions are the options of one write, which determine how it may be retried and batched.
 type WriteOptions struct {
 	Window time.Duration // the stream's dedup window; see [wire.Wire.Store]
 	PerKey bool          // the stream has a per-subject limit, or is about to; see [Disk.OneSubject]
 	More   bool          // the caller is about to store another message, so this one may wait briefly to share its group
+	// Deadline is the time from which the write is neither sent nor repeated. The zero time means never.
+	Deadline time.Time
 }
 
 // write is a message to be stored, with its options and its caller's callback.
@@ -50,6 +56,8 @@ type write struct {
 	done    func(wire.PubAck, error)
 	unknown *unknownOutcome // nil unless it was in a group that went unanswered
 }
+
+func (x *write) isOverdue(s Stream) bool { return !x.Deadline.IsZero() && !s.Now().Before(x.Deadline) }
 
 // Writer stores messages in one stream, and batches them if the server syncs its disk after every write. It is safe for
 // concurrent use.
@@ -219,9 +227,15 @@ func (w *Writer) sendSingle(x *write, onAnswer func(seq uint64)) {
 			onAnswer(0)
 		}
 	}
-	if window, ok := x.windowLeft(w.stream); ok {
-		w.stream.Store(x.msg, window, answered)
-	} else {
+	switch window, ok := x.windowLeft(w.stream); {
+	case !ok:
 		answered(wire.PubAck{}, wire.ErrOutcomeUnknown)
+	case x.isOverdue(w.stream):
+		answered(wire.PubAck{}, errOverdue)
+	case x.Deadline.IsZero():
+		w.stream.Store(x.msg, window, answered)
+	default:
+		left := x.Deadline.Sub(sent)
+		w.stream.Store(x.msg, min(cmp.Or(window, left), left), answered)
 	}
 }

@@ -26,6 +26,7 @@
 // # Non-guarantees
 //
 //   - A Table is not safe for concurrent use.
-//   - An entry is dropped when its original is removed and no other copy is expected. If a stalled mover stores a copy
-//     after that, only JetStream's deduplication can refuse it, and only if an earlier copy was stored.
+//   - An entry is dropped when its original is removed and no other copy is expected. A mover must therefore keep
+//     to [CopyStepTimeout]. If a copy that was sent in time takes another six minutes to be stored, only JetStream's
+//     deduplication can refuse it, and only if an earlier copy was stored.
 package delayed

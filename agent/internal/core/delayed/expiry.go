@@ -19,11 +19,14 @@ const (
 	dueMargin = 10 * time.Second
 	// uncertaintyPeriod is how long a late copy of a delayed job, or a second original, may take to appear.
 	uncertaintyPeriod = 10 * time.Minute
-	// maxEnteringTime is how long a job's permission to enter the queue lasts. After that, the mover must ask again.
+	// CopyStepTimeout limits each of the two steps before a copy is sent: getting the leader's permission, and waiting
+	// behind other writes. The rest of uncertaintyPeriod is left for the copy's way to the server.
+	CopyStepTimeout = uncertaintyPeriod / 5
+	// maxEnteringTime is how long the table waits for the copy of a job that it has allowed to enter the queue.
 	// Without this limit, a job that was deleted by hand would keep its entry forever.
 	maxEnteringTime = 24 * time.Hour
 	// maxRetained limits the entries that are kept only to hold an id or to refuse a late copy. Beyond the limit, the
-	// entries that would expire first are dropped.
+	// entries that would expire first are dropped. As many again are kept for jobs that ended while they were entering.
 	maxRetained = 1 << 16
 )
 
@@ -108,6 +111,10 @@ func (t *Table) Upkeep(steps int) (done bool) {
 			t.handleReportTimeout(handle)
 			continue
 		}
+		if handle, ok := t.guarding.Take(now.Time()); ok {
+			t.expireEntry(handle, now, false)
+			continue
+		}
 		overLimit, at := t.retained.Len() > maxRetained, t.retained.Next()
 		if t.retained.Len() == 0 || journal.InstantOf(at) > now && !overLimit {
 			return true
@@ -140,7 +147,8 @@ func (t *Table) handleReportTimeout(handle string) {
 //
 // Some entries are kept in order to refuse a second copy of their job. Any message that was in the queue when the job
 // left the stream of delayed jobs could be such a copy. So these entries stay until all those messages are finished,
-// unless the table retains too many entries.
+// unless the table retains too many entries. Even then, other entries do not displace that of a job that was cancelled
+// or replaced while it was entering, because nothing else keeps its copy from running.
 func (t *Table) expireEntry(handle string, at journal.Instant, overLimit bool) {
 	d, ok := t.state.Delayed[handle]
 	now, unseen := t.owner.Now(), d.Doubt && d.Removed && t.state.Finished.Floor() <= d.Rank
@@ -151,6 +159,8 @@ func (t *Table) expireEntry(handle string, at journal.Instant, overLimit bool) {
 		t.retained.Add(retainUntil(&d).Time(), handle)
 	case unseen && !overLimit:
 		t.retained.Add(now.Add(uncertaintyPeriod).Time(), handle)
+	case overLimit && d.Entering && d.Why != "" && d.Why != journal.Expired && t.guarding.Len() < maxRetained:
+		t.guarding.Add(now.Add(uncertaintyPeriod).Time(), handle)
 	default:
 		// JetStream may have stored the job again, and the mover may not have reached it yet.
 		if d.Doubt && isDecided(&d) {

@@ -62,8 +62,8 @@ type Table struct {
 	memory
 	// These heaps hold timers, by handle. copying waits for a job's copy to appear in the queue. copied waits for the
 	// mover to report that it has deleted the original. retained expires the entries that are kept only to hold an id
-	// or to refuse a late copy.
-	copying, copied, retained timers.Heap[string]
+	// or to refuse a late copy. guarding takes over from retained when that is full; see expireEntry.
+	copying, copied, retained, guarding timers.Heap[string]
 }
 
 // New builds a table from the journal's state. It resumes the deletions and timers that the previous leader left

@@ -145,6 +145,26 @@ func TestSpareEntriesAreBounded(t *testing.T) {
 	}
 }
 
+func TestOtherEntriesDoNotDisplaceAJobThatWasCancelledWhileEntering(t *testing.T) {
+	longtest.Only(t)
+	r := newFixture()
+	job := r.job("", 0)
+	r.Enter(job)
+	r.End(job, journal.Cancelled)
+	r.Removed(job.Handle)
+	r.pass(uncertaintyPeriod - window/2) // so that the ids are held for longer
+	for i := range maxRetained + 100 {
+		r.Hold(r.job(fmt.Sprint(i), time.Hour))
+	}
+	for range 3 {
+		r.pass(Memory)
+	}
+	expect.Equal(t, "its copy may run", r.Admit(job.Handle, job.Line, 7), false)
+	r.state.Finished.Raise(9)
+	r.pass(uncertaintyPeriod)
+	expect.Equal(t, "the entries in the end", len(r.state.Delayed), 0)
+}
+
 func TestAnEntryOutlivesItsOriginalOnlyIfAnotherCopyCanAppear(t *testing.T) {
 	enter := func(r *fixture, job *Job) { r.Enter(job); r.Admit(job.Handle, job.Line, 7) }
 	cancel := func(r *fixture, job *Job) { r.End(job, journal.Cancelled) }
