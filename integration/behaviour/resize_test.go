@@ -261,6 +261,19 @@ func TestAFirstScheduleWhileNATSCreatesNoStream(t *testing.T) {
 	})
 }
 
+func TestSchedulesAreTurnedOnWhileNATSCreatesNoStream(t *testing.T) {
+	harness.Virtually(t, func(t *testing.T) {
+		const yaml = "queues: [{name: sized, limits: {max_bytes: 32MiB}}, {name: jobs%s}]"
+		server := harness.StartNATSWith(t, accountWith("max_file: 64MB"))
+		harness.StartAgent(t, harness.Settings{NATS: server.URL, YAML: fmt.Sprintf(yaml, "")}).Stop()
+		limitAccount(server, "20MB")
+		a := harness.StartAgent(t, harness.Settings{NATS: server.URL, YAML: fmt.Sprintf(yaml, ", revision: 2, limits: {max_schedules_per_key: 1}")})
+		a.SetSchedule("acme", "report", "tick", "Fairlead-Cron", "* * * * *")
+		time.Sleep(time.Minute)
+		harness.Equal(t, "the scheduled job", harness.Payloads(a.App("jobs").Hold(1))[0], "tick")
+	})
+}
+
 // The queue would never get an event that is accepted meanwhile.
 func TestARefusedSubscriptionAcceptsNoEvents(t *testing.T) {
 	harness.Virtually(t, func(t *testing.T) {
