@@ -69,7 +69,7 @@ jobs:
           GH_REPO: ${{ github.repository }}
           PRERELEASE: ${{ contains(github.ref_name, '-') }}
 
-  # This job stays off until the owner sets it up, as CONTRIBUTING.md describes. It skips pre-releases.
+  # This job stays off until the owner sets it up, as deploy/release/README.md describes. It skips pre-releases.
   publish:
     needs: attach
     if: vars.PUBLISH_PACKAGES == 'true' && !contains(github.ref_name, '-')
