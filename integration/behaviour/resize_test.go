@@ -263,9 +263,12 @@ func TestAFirstScheduleWhileNATSCreatesNoStream(t *testing.T) {
 
 func TestSchedulesAreTurnedOnWhileNATSCreatesNoStream(t *testing.T) {
 	harness.Virtually(t, func(t *testing.T) {
-		const yaml = "queues: [{name: sized, limits: {max_bytes: 32MiB}}, {name: jobs%s}]"
+		// More queues come first than an agent prepares at its start.
+		const yaml = "queues: [{name: a, storage: {delayed_bytes: 32MiB}}, {name: b}, {name: c}, {name: d}, {name: e}, {name: f}, {name: g}, {name: h}, {name: jobs%s}]"
 		server := harness.StartNATSWith(t, accountWith("max_file: 64MB"))
-		harness.StartAgent(t, harness.Settings{NATS: server.URL, YAML: fmt.Sprintf(yaml, "")}).Stop()
+		first := harness.StartAgent(t, harness.Settings{NATS: server.URL, YAML: fmt.Sprintf(yaml, "")})
+		time.Sleep(10 * time.Second)
+		first.Stop()
 		limitAccount(server, "20MB")
 		a := harness.StartAgent(t, harness.Settings{NATS: server.URL, YAML: fmt.Sprintf(yaml, ", revision: 2, limits: {max_schedules_per_key: 1}")})
 		a.SetSchedule("acme", "report", "tick", "Fairlead-Cron", "* * * * *")

@@ -42,8 +42,8 @@ func (s *Streams) EnsureSchedules(ctx context.Context, q config.Queue) error {
 	return err
 }
 
-// SetUpSchedules creates or updates the schedule streams of the queues in advance, for agents that are not allowed to
-// create streams themselves.
+// SetUpSchedules creates or updates the schedule streams of the queues in advance. Later, an agent may lack the
+// permission to create streams, or NATS the room.
 //
 // The stream is optional for a queue without limits.max_schedules_per_key, which might never use it. An optional stream
 // is created only if this NATS user is allowed to create it, and the account limits neither the number of streams nor
@@ -55,7 +55,9 @@ func (s *Streams) SetUpSchedules(ctx context.Context, queues []config.Queue) err
 	}
 	v := s.startSurvey(ctx, nil, streams)
 	defer v.Close()
+	done := s.wire.Optional(rights.Publish, "$JS.API.INFO")
 	a, err := s.fetchAccount(ctx)
+	done()
 	create := func(q config.Queue) bool {
 		return err == nil && !a.allowanceFor(s.schedulePlan(q).newConfig()).limitsStreams()
 	}
@@ -98,5 +100,6 @@ func (s *Streams) ensureOptionalSchedules(ctx context.Context, q config.Queue, c
 	if missing := errors.Is(err, jetstream.ErrStreamNotFound); errors.Is(err, nats.ErrPermissionViolation) || missing && !create {
 		return nil
 	}
+	defer s.wire.Optional(rights.Publish, "$JS.API.STREAM.CREATE."+name)()
 	return s.EnsureSchedules(ctx, q)
 }

@@ -34,7 +34,7 @@
 //   - Writes are stored in the order of the calls, unless a single write has to be repeated.
 //   - A duplicate or a refusal fails no other write.
 //   - A write is confirmed only when the server has synced it, and refused only when it will not be stored.
-//   - A write is not sent after its deadline.
+//   - A write is not passed to the [Stream] after its deadline.
 //   - Writes are grouped only if the server syncs and the stream accepts groups.
 //
 // # Non-guarantees

@@ -3,7 +3,6 @@ package provision
 import (
 	"context"
 	"errors"
-	"slices"
 
 	"github.com/fairlead/fairlead/agent/broker/streams"
 	"github.com/fairlead/fairlead/agent/internal/service/node"
@@ -72,27 +71,4 @@ func (r *Reconciler) ensureEvents(ctx context.Context) error {
 		r.events = *cfg.Events
 	}
 	return err
-}
-
-// prepareSchedules creates the schedule streams in advance, if any queue reserves room or lets apps set schedules. By the
-// first schedule, an external NATS may have restarted with less room than its streams reserve, and would create no more.
-// A queue that has had schedules is left out, because a new stream would hide their loss.
-func (r *Reconciler) prepareSchedules(ctx context.Context, defs []config.Queue) {
-	c := r.node.Client
-	atRisk := func(def config.Queue) bool { return def.Limits.MaxBytes > 0 || def.Limits.MaxSchedulesPerKey > 0 }
-	if r.options.NoSetup || c.Connection().Embedded || !slices.ContainsFunc(r.node.Group.Definitions(), atRisk) {
-		return
-	}
-	var queues []config.Queue
-	for _, def := range defs {
-		if _, used := c.Schedules(def.Name).Summary(); !used {
-			queues = append(queues, def)
-		}
-	}
-	if len(queues) == 0 {
-		return
-	}
-	if err := c.Streams.SetUpSchedules(ctx, queues); err != nil {
-		r.node.Log.Warn("the stream for schedules could not be set up; the queue works without it", "error", err)
-	}
 }

@@ -53,6 +53,8 @@ type Reconciler struct {
 	bucket     config.Coordination // the settings last applied to the bucket
 	events     config.Events       // the settings last applied to the event stream
 	reconnects uint64              // the connection's count at the last check of the streams
+	// schedulesPending holds the names of the applied queues that prepareSchedules has yet to handle.
+	schedulesPending map[string]bool
 
 	watchMu   sync.Mutex
 	watchDown bool // the members were told that the bucket watch is down
@@ -62,7 +64,7 @@ type Reconciler struct {
 func New(n *node.Node, o Options) *Reconciler {
 	inspect := func(ctx context.Context, queue string) (broker.Storage, error) { return n.Client.Storage(ctx, queue) }
 	return &Reconciler{
-		Storage: durability.NewMonitor(inspect), node: n, options: o, effective: map[string]string{},
+		Storage: durability.NewMonitor(inspect), node: n, options: o, effective: map[string]string{}, schedulesPending: map[string]bool{},
 		ready: make(chan struct{}), changed: make(chan struct{}, 1), reachable: make(chan struct{}, 1),
 	}
 }
@@ -105,6 +107,7 @@ func (r *Reconciler) run() {
 			}
 		case <-tick.C:
 			r.checkStreams()
+			r.prepareSchedules()
 		case <-r.node.Life.Done():
 			return
 		}
@@ -243,13 +246,14 @@ func (r *Reconciler) applyDefinitions(ctx context.Context) error {
 		}
 		r.node.Apply(def)
 		r.effective[def.Name] = hashes[def.Name]
+		r.schedulesPending[def.Name] = true
 	})
 	_ = inspections.Wait() // checkStreams repeats an inspection that failed
 	r.node.UpdateBackOff() // a queue may have gained or lost its single active consumer
 	if err := errors.Join(errs...); err != nil {
 		return err
 	}
-	r.prepareSchedules(ctx, due)
+	r.prepareSchedules()
 	return nil
 }
 
