@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -19,6 +20,12 @@ import (
 )
 
 var releases = []string{"e89be54", "7565c45", "faf87287", "355ce08d", "85292a10", "9e4a1be9", "340faac2"}
+
+// These patterns match the test files in a release's tree.
+const (
+	pythonFiles = "/clients/python/tests/test_*.py"
+	nodeFiles   = "/clients/node/test/*.test.mjs"
+)
 
 // A correction is a released test that expects a wrong result.
 type correction struct{ release, suite, test, wrong string }
@@ -80,11 +87,14 @@ func TestReleasedSuites(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	seen := map[string]bool{}
 	for _, release := range releases {
 		t.Run(release, func(t *testing.T) {
-			t.Parallel()
 			tree := checkOut(t, today, release)
 			mend(t, tree, release)
+			removeRepeats(t, tree+pythonFiles, release, seen)
+			removeRepeats(t, tree+nodeFiles, release, seen)
+			t.Parallel()
 			suites := map[string]func(*suite){"python": python, "node": node, "types": types, "go": goClient, "conformance": conformance}
 			if _, err := os.Stat(tree + "/clients/ruby"); err == nil {
 				suites["ruby"] = ruby
@@ -175,23 +185,41 @@ func python(s *suite) {
 		failed[match[1]] = true
 	}
 	got, want := slices.Sorted(maps.Keys(failed)), slices.Sorted(slices.Values(s.excluded))
-	if !regexp.MustCompile(`(?m)^Ran [1-9]\d+ tests`).MatchString(out) || !slices.Equal(got, want) {
+	if !s.ranAll(pythonFiles, `def test_`, `(?m)^Ran (\d+) test`, out) || !slices.Equal(got, want) {
 		s.Errorf("failed: %q; excluded: %q\n%s", got, want, out)
 	}
 }
 
 // node marks the excluded tests in their files: the options of the test runner for that differ between its versions.
 func node(s *suite) {
-	files, _ := filepath.Glob(s.tree + "/clients/node/test/*.test.mjs")
+	files, _ := filepath.Glob(s.tree + nodeFiles)
 	for _, file := range files {
 		for _, test := range s.excluded {
 			s.rewrite(file, "test('"+test+"'", "test.skip('"+test+"'")
 		}
 	}
 	out, err := s.run(s.tree+"/clients/node", "node", append([]string{"--test", "--test-timeout=120000", "--test-reporter=tap"}, files...)...)
-	if err != nil || !regexp.MustCompile(`(?m)^# pass [1-9]\d+`).MatchString(out) || !strings.Contains(out, fmt.Sprintln("# skipped", len(s.excluded))) {
+	if err != nil || !s.ranAll(nodeFiles, `(?m)^test[(.]`, `(?m)^# tests (\d+)`, out) || !strings.Contains(out, fmt.Sprintln("# skipped", len(s.excluded))) {
 		s.Errorf("%v\n%s", err, out)
 	}
+}
+
+// ranAll reports whether a runner's summary counts at least as many tests as the files declare.
+func (s *suite) ranAll(pattern, declaration, summary, out string) bool {
+	files, _ := filepath.Glob(s.tree + pattern)
+	declared, ran := 0, 0
+	for _, file := range files {
+		text, err := os.ReadFile(file)
+		if err != nil {
+			s.Fatal(err)
+		}
+		declared += len(regexp.MustCompile(declaration).FindAll(text, -1))
+	}
+	if match := regexp.MustCompile(summary).FindStringSubmatch(out); match != nil {
+		ran, _ = strconv.Atoi(match[1])
+	}
+	s.Logf("%d tests are declared, and %d have run", declared, ran)
+	return declared > 0 && ran >= declared
 }
 
 func (s *suite) rewrite(file, from, to string) {

@@ -1,0 +1,61 @@
+package released
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/fairlead/fairlead/internal/expect"
+)
+
+// removeRepeats deletes a release's Python or Node test files that are identical to those of an earlier release, and
+// adds the others to seen. These files need nothing of their release, so a repeat would run the same code against the
+// same client. A file with a correction stays, because the suite checks that each correction applies.
+func removeRepeats(t *testing.T, pattern, release string, seen map[string]bool) {
+	t.Helper()
+	files, _ := filepath.Glob(pattern)
+	left := len(files)
+	for _, file := range files {
+		data, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		text := string(data)
+		if slices.ContainsFunc(corrections, func(c correction) bool { return c.release == release && strings.Contains(text, c.test) }) {
+			continue
+		}
+		if seen[text] && left > 1 { // an empty suite would count as a failure
+			left--
+			if err := os.Remove(file); err != nil {
+				t.Fatal(err)
+			}
+		}
+		seen[text] = true
+	}
+}
+
+func TestEachVersionOfATestFileRunsOnce(t *testing.T) {
+	seen, corrected := map[string]bool{}, corrections[0]
+	for _, c := range []struct {
+		name, release, text string
+		runs                bool
+	}{
+		{"a new file", "a", "one", true},
+		{"an unchanged file", "b", "one", false},
+		{"a changed file", "c", "two", true},
+		{"a corrected file", corrected.release, corrected.test, true},
+		{"the same file without its correction", "d", corrected.test, true},
+	} {
+		tree := t.TempDir()
+		file := tree + "/a"
+		if err := errors.Join(os.WriteFile(file, []byte(c.text), 0o600), os.WriteFile(tree+"/b", []byte(c.name), 0o600)); err != nil {
+			t.Fatal(err)
+		}
+		removeRepeats(t, tree+"/*", c.release, seen)
+		_, err := os.Stat(file)
+		expect.Equal(t, c.name+" runs", err == nil, c.runs)
+	}
+}
