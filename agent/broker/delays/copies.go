@@ -79,12 +79,25 @@ func (m *mover) move(ctx context.Context, def config.Queue, list []pick) ([]tran
 		}
 	}
 	all.Wait()
+	m.noteRefusals(batch)
 	if m.heldForBackup() {
 		m.keepOriginals(batch)
 	} else {
 		m.deleteOriginals(ctx, batch)
 	}
 	return batch, nil
+}
+
+// noteRefusals remembers the jobs whose copies have just found the queue full.
+func (m *mover) noteRefusals(batch []transfer) {
+	if len(m.refused) >= maxRefused {
+		clear(m.refused)
+	}
+	for i := range batch {
+		if t := &batch[i]; errors.Is(t.err, wire.ErrQueueFull) {
+			m.refused[t.Handle] = true
+		}
+	}
 }
 
 // prepare reads the originals of the listed jobs, and asks the leader which of them may enter.
@@ -180,6 +193,8 @@ func (m *mover) askLeader(ctx context.Context, batch []transfer, readAfter *dela
 	for i := range batch {
 		if t := &batch[i]; t.isActive() {
 			job, _ := m.Job(m.queue, t.original)
+			job.Refused = m.refused[t.Handle]
+			delete(m.refused, t.Handle)
 			asked, due = append(asked, t), append(due, job)
 		}
 	}

@@ -33,6 +33,8 @@ const (
 	parkTime = 100 * time.Millisecond
 	// batchSize is how many jobs are moved together.
 	batchSize = 64
+	// maxRefused limits mover.refused, which keeps the handles of jobs that are cancelled while they wait.
+	maxRefused = 1 << 16
 )
 
 // Move moves a queue's delayed jobs into the queue as they fall due, and blocks until ctx ends. The callback must
@@ -92,13 +94,15 @@ type mover struct {
 	unreadable map[string]error
 	// kept holds the moved jobs whose originals are kept for a backup, by handle.
 	kept map[string]transfer
+	// refused holds the handles of jobs whose last copy found the queue full. The leader need not expect two copies of those.
+	refused map[string]bool
 }
 
 func (d *Delays) newMover(queue string, def config.Queue, stalled *stall) *mover {
 	return &mover{
 		Delays: d, queue: queue, backlog: newBacklog(def), streamProgress: streamProgress{nextClassList: map[string]time.Time{}},
 		upcoming: map[string]upcoming{}, oversized: map[string]bool{}, unreadable: map[string]error{}, kept: map[string]transfer{},
-		stalled: stalled,
+		refused: map[string]bool{}, stalled: stalled,
 	}
 }
 

@@ -26,6 +26,8 @@ type Job struct {
 	// Due is true once JetStream has marked the job as due. Until then, JetStream may store the job again after it was
 	// deleted.
 	Due bool `json:"due,omitempty"`
+	// Refused tells [Table.Enter] that the caller's last copy of the job is known not to be stored.
+	Refused bool `json:"refused,omitempty"`
 	// Overwrite tells [Table.End] that the job's stored message must be overwritten on the server's disk.
 	Overwrite bool `json:"-"`
 }
@@ -132,6 +134,7 @@ func (t *Table) Enter(job *Job) bool {
 	}
 	d := t.entryOf(job)
 	d.Doubt = d.Doubt || d.Removed || t.inherited[job.Handle] || !job.Due || t.mayBeClaimedLate(job)
+	d.Doubt = d.Doubt || d.Entering && !job.Refused // an earlier copy may be in the queue, or on its way
 	d.Entering, d.Removed = true, false
 	delete(t.inherited, job.Handle)
 	if d != before {

@@ -64,6 +64,18 @@ func TestAJobThatEntersLeavesNoEntry(t *testing.T) {
 	}
 }
 
+func TestAJobThatEntersAgainKeepsItsEntryUnlessItsCopyWasRefused(t *testing.T) {
+	for refused, want := range map[bool]int{false: 1, true: 0} {
+		r := newFixture()
+		job := r.job("", 0)
+		r.Enter(job)
+		job.Refused = refused
+		r.Enter(job)
+		r.Moved(job.Handle)
+		expect.Equal(t, fmt.Sprint("the entries, after a refusal: ", refused), len(r.state.Delayed), want)
+	}
+}
+
 func TestOnlyAJobThatMayBeClaimedLateKeepsItsEntryForThat(t *testing.T) {
 	r := newFixture()
 	old := r.job("x", 0)
