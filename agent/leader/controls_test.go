@@ -117,6 +117,19 @@ func TestEachRareRuleIsNeeded(t *testing.T) {
 	}
 }
 
+func TestADeposedLeaderCannotProveThatAJobIsUnfinished(t *testing.T) {
+	for _, prove := range []bool{false, true} {
+		s, answered := newFixture(t, 1), false
+		s.store(1, "p0.k1")
+		l := s.depose(journal.Delivery{Boot: "z", Take: 1})
+		s.agents[0].run(func() {
+			l.handleOptional(&Do{Ended: []uint64{1}, ProveUnfinished: prove}, func(a *Answer) { answered = a != nil })
+		})
+		s.run(sec)
+		expect.Equal(t, "the deposed leader has answered", answered, !prove)
+	}
+}
+
 func TestAWakeWaitsUntilTheJobTableIsRebuilt(t *testing.T) {
 	s := newFixture(t, 1)
 	l := s.agents[0].member.lead

@@ -69,7 +69,7 @@ func (l *leader) handleOptional(d *Do, reply func(*Answer)) bool {
 	case d.Delivery != nil:
 		l.handleDeliveryQuery(d.Delivery, reply)
 	case d.Ended != nil:
-		l.handleEnded(d.Ended, reply)
+		l.handleEnded(d.Ended, d.ProveUnfinished, reply)
 	case d.Storage != nil:
 		l.q.ReportStorage(l.w.Now(), d.Storage)
 		reply(l.stampAnswer(Answer{}))

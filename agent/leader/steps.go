@@ -24,6 +24,7 @@ type StepRequest struct {
 type StepAnswer struct {
 	Status  queue.Status `json:"status,omitempty"` // to Charge: as in [DeliveryAnswer]
 	Charged bool         `json:"charged,omitempty"`
+	Ended   bool         `json:"ended,omitempty"` // to Signal: the job has ended; false from a leader up to 0.8.0
 	// Wakes is true if every agent that could lead would wake a job for a signal.
 	Wakes bool `json:"wakes,omitempty"`
 }
@@ -40,6 +41,7 @@ func (l *leader) handleSteps(r *StepRequest, reply func(*Answer)) {
 		l.q.CorrectSteps(now, r.Seq, r.Stored)
 	case r.Signal:
 		l.q.Signal(now, r.Seq, r.Deadline)
+		a.Ended = l.q.State().Finished.Has(r.Seq)
 	case r.Room != nil: // nothing depends on the answer, so it needs no record
 		l.q.OfferRoom(now, *r.Room)
 		reply(l.stampAnswer(Answer{Steps: a}))

@@ -239,6 +239,9 @@ type Do struct {
 	// Delivery asks about a running job. Ended asks which of the listed jobs have ended. Send either with [Do.Optional].
 	Delivery *DeliveryQuery `json:"delivery,omitempty"`
 	Ended    []uint64       `json:"ended,omitempty"`
+	// ProveUnfinished makes the answer to Ended reliable for the other jobs too, which costs a journal record. A leader up to
+	// 0.8.0 ignores it.
+	ProveUnfinished bool `json:"prove_unfinished,omitempty"`
 
 	// Send the remaining requests with [Do.Optional] too.
 

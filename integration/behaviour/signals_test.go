@@ -65,8 +65,17 @@ func TestTheAnswersToASignal(t *testing.T) {
 
 // The end of a job deletes the outcome of its wait. Here it falls between each two of a late sender's requests to NATS.
 func TestASenderThatRacesWithTheJobsEndHearsNoOtherOutcome(t *testing.T) {
+	raceWithTheJobsEnd(t, 20*time.Millisecond)
+}
+
+// This sender is so slow that a sweep deletes its late signal before it has finished its checks.
+func TestASweepDoesNotMakeALateSenderBelieveThatItHasWon(t *testing.T) {
+	raceWithTheJobsEnd(t, 700*time.Millisecond)
+}
+
+func raceWithTheJobsEnd(t *testing.T, roundTrip time.Duration) {
+	t.Helper()
 	withSteps(t, "steps: true", func(t *testing.T, q *harness.TrackedQueue) {
-		const roundTrip = 20 * time.Millisecond
 		network := q.Server.Link(t)
 		sender := harness.StartAgent(t, harness.Settings{ID: "sender", NATS: network.URL, YAML: q.YAML + "coordination: {lead: false}\n"})
 		network.Set(harness.LinkState{Delay: roundTrip / 2})
@@ -155,5 +164,39 @@ func TestASignalWakesAJobWhoseWaitWasNotRestored(t *testing.T) {
 		wantPost(a, "/v1/queues/q/signals/another?key=acme&id=intact", "", http.StatusCreated)
 		wantPost(a, "/v1/queues/q/signals/approval?key=acme&id=restored", "", http.StatusCreated)
 		harness.Equal(t, "the woken jobs", fmt.Sprint(harness.Payloads(a.App("q").Pull(2, time.Second))), "[restored]")
+	})
+}
+
+// The job dies, is retried and waits again, between each two of a sender's requests to NATS.
+func TestASignalWakesTheRetryOfAJobThatDiesDuringTheCall(t *testing.T) {
+	withSteps(t, "steps: true", func(t *testing.T, q *harness.TrackedQueue) {
+		const roundTrip = 400 * time.Millisecond
+		a, network := q.Leader, q.Server.Link(t)
+		sender := harness.StartAgent(t, harness.Settings{ID: "sender", NATS: network.URL, YAML: q.YAML + "coordination: {lead: false}\n"})
+		network.Set(harness.LinkState{Delay: roundTrip / 2})
+		for trips := range 12 {
+			id := fmt.Sprint("job", trips)
+			d := startWithStep(a, id)
+			wantPost(a, "/v1/messages/"+d.Token+"/signals/go/wait?timeout=72h", "", http.StatusOK, "until")
+			accepted := make(chan bool, 1)
+			go func() {
+				answer, _, err := sender.Call(sender.HTTP, "POST", fmt.Sprint("/v1/queues/q/signals/go?seq=", d.Seq), nil)
+				accepted <- err == nil && answer.StatusCode == http.StatusCreated
+			}()
+			time.Sleep(time.Duration(trips) * roundTrip)
+			a.SettleOne(d, api.Settlement{Result: api.Reject})
+			time.Sleep(roundTrip / 4)
+			postAsOperator[api.DeadRetried](a, "/dead/retry", `{"all":true}`)
+			heir := a.App("q").Hold(1)[0]
+			_, body, _ := a.Call(a.HTTP, "POST", "/v1/messages/"+heir.Token+"/signals/go/wait?timeout=72h", nil)
+			waits := strings.Contains(string(body), "until")
+			a.SettleOne(heir, api.Settlement{Result: api.Snooze, Pause: api.PauseSignal, Delay: "72h"})
+			mustWake := <-accepted && waits
+			if woken := a.App("q").Pull(1, time.Second); len(woken) > 0 {
+				a.SettleOne(woken[0], api.Settlement{Result: api.Ack})
+			} else if mustWake {
+				t.Errorf("after %d round trips, the sender got 201, but the retried job still waits", trips)
+			}
+		}
 	})
 }

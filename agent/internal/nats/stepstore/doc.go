@@ -43,6 +43,7 @@
 //   - A step is never overwritten.
 //   - A read returns all steps that were stored before it, or fails.
 //   - A sweep deletes no step of an unfinished job or of a dead letter. A damaged message does not stop it.
+//   - A sweep deletes no outcome of a wait within [OutcomeGrace] of its job's end. Agents up to 0.8.0 do not wait.
 //
 // # Non-guarantees
 //

@@ -53,7 +53,7 @@ func (r *deadRing) addDead(o Owner) {
 
 // dropSurplus drops the dead letters that [storage.Store.Surplus] chooses, and deletes their steps. ended lists the
 // owners that no unfinished job needs. Those without a dead letter must already be deleted.
-func (s *Store) dropSurplus(ctx context.Context, r *deadRing, ended claims, results *tally) error {
+func (s *Store) dropSurplus(ctx context.Context, r *deadRing, ended claims, g *grace, results *tally) error {
 	if r == nil || len(r.dead) == 0 {
 		return nil
 	}
@@ -85,7 +85,7 @@ func (s *Store) dropSurplus(ctx context.Context, r *deadRing, ended claims, resu
 					return err
 				}
 			}
-			return s.deleteUnlessRetried(ctx, o, ended[o], results)
+			return s.deleteUnlessRetried(ctx, o, ended[o], g, results)
 		})
 	}
 	return drops.Wait()

@@ -139,6 +139,16 @@ func (s *Store) Inherited(ctx context.Context, key string, seq uint64) (o Owner,
 	return a.owner, ok, nil
 }
 
+// NewestHeir returns the sequence of the last job that has continued the owner's steps, or 0.
+func (s *Store) NewestHeir(ctx context.Context, o Owner) (seq uint64, err error) {
+	subjects, err := s.subjects(ctx, s.subject(heirToken, o.Key, o.Job(), "*"))
+	for _, subject := range subjects {
+		a, _ := s.parseSubject(subject)
+		seq = max(seq, a.seq)
+	}
+	return seq, err
+}
+
 // Delete removes the owner's steps, its holds, and the records of its heirs.
 func (s *Store) Delete(ctx context.Context, o Owner) error {
 	_, err := s.Wire.Purge(ctx, s.stream(), 0, s.subject("*", o.Key, o.Job(), "*"))

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"github.com/nats-io/nats.go/jetstream"
 	"golang.org/x/sync/errgroup"
@@ -43,6 +44,8 @@ type Swept struct {
 	Damaged bool // the server counts a message that it cannot read
 	Held    bool // a retry holds steps that nothing else needs, so a later sweep may delete them
 	Reserve bool // the stream has a reserve
+
+	Waited time.Duration // the part of the sweep that was spent waiting for [OutcomeGrace]
 }
 
 // tally collects the results of a sweep's concurrent deletions; see [Swept].
@@ -60,14 +63,15 @@ func (s *Store) Sweep(ctx context.Context, h Holders) error {
 // Collect deletes the steps that belong neither to an unfinished job nor to a dead letter. The package comment explains
 // the order of its checks. It reads the headers of the whole stream.
 func (s *Store) Collect(ctx context.Context, h Holders) (swept Swept, err error) {
-	ring := newDeadRing(h)
-	all, err := s.scanClaims(ctx, &swept, ring)
+	ring, g := newDeadRing(h), &grace{hasOutcome: map[Owner]bool{}}
+	all, err := s.scanClaims(ctx, &swept, ring, g)
 	if err != nil {
 		return swept, err
 	}
 	if err := all.dropUnfinished(ctx, h); err != nil {
 		return swept, err
 	}
+	g.begin()
 	byTenant := map[string][]Owner{}
 	for o := range all {
 		byTenant[o.Key] = append(byTenant[o.Key], o)
@@ -85,7 +89,7 @@ func (s *Store) Collect(ctx context.Context, h Holders) (swept Swept, err error)
 					ring.addDead(o)
 					continue
 				}
-				deletes.Go(func() error { return s.deleteUnlessRetried(deleteCtx, o, all[o], &results) })
+				deletes.Go(func() error { return s.deleteUnlessRetried(deleteCtx, o, all[o], g, &results) })
 			}
 			return err
 		})
@@ -93,20 +97,20 @@ func (s *Store) Collect(ctx context.Context, h Holders) (swept Swept, err error)
 	err = reads.Wait()
 	err = cmp.Or(deletes.Wait(), err)
 	if err == nil {
-		err = s.dropSurplus(ctx, ring, all, &results)
+		err = s.dropSurplus(ctx, ring, all, g, &results)
 	}
-	swept.Deleted, swept.Held = int(results.deleted.Load()), results.held.Load()
+	swept.Deleted, swept.Held, swept.Waited = int(results.deleted.Load()), results.held.Load(), g.waited
 	return swept, err
 }
 
 // scanClaims lists the owners of all stored steps. It may read from a replica that lags, so an heir can be missing.
-func (s *Store) scanClaims(ctx context.Context, swept *Swept, ring *deadRing) (claims, error) {
+func (s *Store) scanClaims(ctx context.Context, swept *Swept, ring *deadRing, g *grace) (claims, error) {
 	all := claims{}
 	keys := map[string]string{} // a key points into its subject, so keep only one subject for each tenant
-	damaged, err := s.eachSubject(ctx, func(subject string, size int) {
-		a, ok := s.parseSubject(subject)
+	damaged, err := s.eachMessage(ctx, func(m *wire.Stored) {
+		a, ok := s.parseSubject(m.Subject)
 		if !ok {
-			swept.Reserve = swept.Reserve || strings.HasPrefix(subject, s.reserveSubject(""))
+			swept.Reserve = swept.Reserve || strings.HasPrefix(m.Subject, s.reserveSubject(""))
 			return
 		}
 		o := a.owner
@@ -116,7 +120,8 @@ func (s *Store) scanClaims(ctx context.Context, swept *Swept, ring *deadRing) (c
 		if o.Key = keys[o.Key]; all[o] == nil {
 			all[o] = []uint64{o.Seq}
 		}
-		ring.addBytes(o, size)
+		ring.addBytes(o, scannedSize(m))
+		g.note(o, m)
 		if a.kind == heirToken {
 			all[o] = append(all[o], a.seq)
 		}
@@ -125,17 +130,17 @@ func (s *Store) scanClaims(ctx context.Context, swept *Swept, ring *deadRing) (c
 	return all, err
 }
 
-// eachSubject calls f with the subject and the approximate size of each message.
-// It reads the messages' headers, because that costs the server
-// less than a list of all subjects. A damaged message can make that scan fail, and the list then supplies the rest.
-func (s *Store) eachSubject(ctx context.Context, f func(subject string, size int)) (damaged bool, err error) {
+// eachMessage calls f with each message, without its body. It reads the messages' headers, because that costs the server
+// less than a list of all subjects. A damaged message can make that scan fail. The list then supplies the rest, which have
+// only their subjects.
+func (s *Store) eachMessage(ctx context.Context, f func(*wire.Stored)) (damaged bool, err error) {
 	if info, err := s.Wire.Info(ctx, s.stream(), "", 0); err != nil || info.State.Messages == 0 {
 		return false, err
 	}
 	seed, scanned := maphash.MakeSeed(), []uint64(nil) // hashes take a tenth of the memory of subjects
 	err = s.Wire.Scan(ctx, s.stream(), jetstream.ConsumerConfig{}, math.MaxInt, func(m *wire.Stored) {
 		scanned = append(scanned, maphash.String(seed, m.Subject))
-		f(m.Subject, scannedSize(m))
+		f(m)
 	})
 	if err == nil {
 		return false, nil
@@ -147,7 +152,7 @@ func (s *Store) eachSubject(ctx context.Context, f func(subject string, size int
 		if _, found := slices.BinarySearch(scanned, maphash.String(seed, subject)); found {
 			continue
 		}
-		f(subject, len(subject))
+		f(&wire.Stored{Subject: subject})
 		if !damaged && probes < maxDamageProbes {
 			_, unread := s.Wire.Read(ctx, s.stream(), wire.Look{Last: subject})
 			damaged, probes = errors.Is(unread, wire.ErrUnreadable), probes+1
@@ -177,7 +182,7 @@ func (c claims) dropUnfinished(ctx context.Context, h Holders) error {
 // deleteUnlessRetried deletes the steps of an owner whose dead letters are gone, unless a retry needs them. That retry
 // either holds them, or has recorded an heir that is not among the given jobs. The owner counts as deleted if this call or
 // another one has freed space. The server does not delete a damaged message.
-func (s *Store) deleteUnlessRetried(ctx context.Context, o Owner, checked []uint64, results *tally) error {
+func (s *Store) deleteUnlessRetried(ctx context.Context, o Owner, checked []uint64, g *grace, results *tally) error {
 	filter := s.subject("*", o.Key, o.Job(), "*")
 	subjects, err := s.subjects(ctx, filter)
 	if err != nil {
@@ -196,7 +201,13 @@ func (s *Store) deleteUnlessRetried(ctx context.Context, o Owner, checked []uint
 		results.held.Store(true)
 		return err
 	}
-	purged, err := s.Wire.Purge(ctx, s.stream(), 0, filter)
+	if g.protects(o) {
+		if err := g.wait(ctx); err != nil {
+			return err
+		}
+		return s.deleteUnlessRetried(ctx, o, checked, g, results) // with a new list
+	}
+	purged, err := s.Wire.Purge(ctx, s.stream(), g.limit(), filter)
 	if purged > 0 {
 		results.deleted.Add(1)
 	}

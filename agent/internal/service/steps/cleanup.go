@@ -129,6 +129,7 @@ func (svc *Service) Sweep(ctx context.Context, queue string, ledDefinition func(
 	var background sync.WaitGroup
 	defer background.Wait()
 	background.Go(func() { svc.keepRoom(ctx, queue, ledDefinition) })
+	background.Go(func() { svc.trimRing(ctx, queue, ledDefinition) })
 	var started uint64  // the queue's starts as of the last sweep
 	var hadReserve bool // a newer reserve may belong to a flood that the queue's counts do not show yet
 	var last lastSweep
@@ -142,6 +143,7 @@ func (svc *Service) Sweep(ctx context.Context, queue string, ledDefinition func(
 		if def, leads := ledDefinition(); leads && def.Steps != nil {
 			s := svc.streamOf(queue)
 			swept, err := svc.sweepUnlessIdle(ctx, &def, &last)
+			began = began.Add(swept.Waited) // waiting costs nothing
 			p := svc.node.Member(queue).Position()
 			switch {
 			case err != nil:

@@ -43,18 +43,27 @@ func (r *run) pauseFor(step api.Step, err error) *delivery.PauseError {
 	return pause
 }
 
-// keepRoom resumes the jobs that wait for room, and keeps the steps of dead letters from crowding the stream. Its
-// parameters are those of [Service.Sweep].
+// keepRoom resumes the jobs that wait for room. Its parameters are those of [Service.Sweep].
 func (svc *Service) keepRoom(ctx context.Context, name string, ledDefinition func() (config.Queue, bool)) {
 	tick := time.NewTicker(roomInterval)
 	defer tick.Stop()
-	var afterSweep int64
-	for died := svc.node.Client.Shares(name).Died; ; {
+	for {
 		select {
 		case <-tick.C:
 			if def, leads := ledDefinition(); leads && def.Steps != nil && svc.node.Member(name).Position().AwaitingRoom > 0 {
 				svc.offerRoom(ctx, &def)
 			}
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// trimRing keeps the steps of dead letters from crowding the stream. Its parameters are those of [Service.Sweep].
+func (svc *Service) trimRing(ctx context.Context, name string, ledDefinition func() (config.Queue, bool)) {
+	var afterSweep int64
+	for died := svc.node.Client.Shares(name).Died; ; {
+		select {
 		case <-died:
 			if def, leads := ledDefinition(); leads && def.Steps != nil && def.DeadLetters.Overflow == config.OverflowRing {
 				afterSweep = svc.streamOf(name).sweepIfGrown(ctx, afterSweep)

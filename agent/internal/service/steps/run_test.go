@@ -73,6 +73,22 @@ func TestAFullStreamFailsAStepOnlyIfNoJobHasEnded(t *testing.T) {
 	}
 }
 
+func TestAStepTakesTheSpaceThatAnAckFreesDuringASweep(t *testing.T) {
+	var duringSweep func()
+	withStream(t, func([]uint64) ([]uint64, error) { duringSweep(); return nil, nil }, func(t *testing.T, s *stream) {
+		for seq := range uint64(3) {
+			putInNewRun(s, seq+1, "a")
+		}
+		duringSweep = func() {
+			_ = s.store.Delete(t.Context(), stepstore.OwnerOf("a", 1, time.Unix(1, 0), ""))
+			<-t.Context().Done()
+		}
+		if got := putInNewRun(s, 4, "a"); got != "" {
+			t.Errorf("the step got %q", got)
+		}
+	})
+}
+
 func TestAJobsLimitCountsTheStepsOfEarlierRuns(t *testing.T) {
 	withStream(t, nil, func(t *testing.T, s *stream) {
 		for i, want := range []api.Code{"", "", api.CodePayloadTooLarge, ""} {

@@ -119,11 +119,11 @@ func (svc *Service) Signal(ctx context.Context, def *config.Queue, to *api.JobWa
 		return nil, err
 	}
 	outcome := outcomeOf(name, string(value))
-	deadline, err := r.get(ctx, deadlineOf(name, 0))
-	if err != nil {
-		return nil, err
+	watch := &endWatch{run: r, name: name, askEnded: svc.hasEnded}
+	if ended, err := watch.begin(ctx); ended || err != nil {
+		return nil, cmp.Or(err, noSuchJob(def))
 	}
-	if deadline != nil && !deadline.Until.After(time.Now()) {
+	if watch.deadline != nil && !watch.deadline.Until.After(time.Now()) {
 		outcome = outcomeOf(name, timedOut)
 	}
 	outcome, created, err := svc.put(ctx, nil, r, outcome)
@@ -134,46 +134,51 @@ func (svc *Service) Signal(ctx context.Context, def *config.Queue, to *api.JobWa
 		return nil, err
 	case string(outcome.Value) == timedOut:
 		// If the job has ended meanwhile, its records are gone, and a signal may have been its real outcome.
-		if deadline, err = r.get(ctx, deadlineOf(name, 0)); deadline == nil {
+		if deadline, ended, err := watch.check(ctx); deadline == nil || ended || err != nil {
 			return nil, cmp.Or(err, noSuchJob(def))
 		}
 		return nil, &api.Error{Code: api.CodeWaitTimedOut, Message: fmt.Sprintf("the wait of job %d for the signal %q has timed out", job.Seq, name)}
 	}
-	if err := svc.wakeRecipient(ctx, r, job, name); err != nil {
+	if err := svc.wakeRecipient(ctx, r, job, watch); err != nil {
 		return nil, &api.Error{Code: api.CodeOutcomeUnknown, Message: "the signal is stored, but may not have reached the job, so send it again: " + err.Error()}
 	}
 	return &api.Signalled{Seq: job.Seq, Duplicate: !created}, nil
 }
 
 // wakeRecipient wakes a job for a signal that has just been stored. It fails if the job may have had another outcome.
-func (svc *Service) wakeRecipient(ctx context.Context, r *run, job *api.Job, name string) error {
-	deadline, err := r.get(ctx, deadlineOf(name, 0))
-	if err != nil {
+func (svc *Service) wakeRecipient(ctx context.Context, r *run, job *api.Job, watch *endWatch) error {
+	deadline, ended, err := watch.check(ctx)
+	switch {
+	case err != nil:
+		return err
+	case ended:
+		return watch.awaitDeletionByAck(ctx)
+	case deadline != nil:
+		return svc.wakeJobOrHeir(ctx, r, deadline.Until)
+	case job.Paused == api.PauseSignal && job.State == api.JobRetrying:
+		return svc.wakeUnlessWaiting(ctx, r)
+	}
+	return nil // the job has not reached its wait
+}
+
+// hasEnded asks the leader whether the job has ended. Both answers hold even if the leader has just changed.
+func (svc *Service) hasEnded(ctx context.Context, r *run) (bool, error) {
+	answer, err := svc.node.AskLeader(ctx, r.stream.store.Queue, leader.Do{Ended: []uint64{r.seq}, ProveUnfinished: true}.Optional())
+	return err == nil && len(answer.Ended) > 0, apierror.Broker(err)
+}
+
+// wakeJobOrHeir wakes the job whose wait has the given deadline. If that job has died and was retried during the sender's
+// call, its heir waits instead.
+func (svc *Service) wakeJobOrHeir(ctx context.Context, r *run, deadline time.Time) error {
+	store, wake := r.stream.store, leader.StepRequest{Seq: r.seq, Signal: true, Deadline: deadline}
+	answer, err := svc.askLeader(ctx, store.Queue, wake)
+	if err != nil || !answer.Ended {
 		return err
 	}
-	if deadline == nil && job.Paused == api.PauseSignal && job.State == api.JobRetrying {
-		if err := svc.wakeUnlessWaiting(ctx, r); err != nil {
-			return err
-		}
+	if wake.Seq, err = store.NewestHeir(ctx, r.owner); wake.Seq > r.seq {
+		_, err = svc.askLeader(ctx, store.Queue, wake)
 	}
-	if deadline != nil {
-		_, err = svc.askLeader(ctx, r.stream.store.Queue, leader.StepRequest{Seq: r.seq, Signal: true, Deadline: deadline.Until})
-		return err
-	}
-	// Usually the job has not reached its wait. But a timeout or another sender may have let it end, which deletes both
-	// records.
-	ended, err := r.stream.holders.Ended(ctx, []uint64{r.seq})
-	if len(ended) == 0 {
-		return err
-	}
-	// If that deletion takes the signal too, the signal was stored before it, and so nothing else can have won.
-	for pause := time.Millisecond; pause < time.Second/2; pause *= 2 {
-		if left, err := r.get(ctx, outcomeOf(name, "")); left == nil {
-			return err
-		}
-		time.Sleep(pause)
-	}
-	return errors.New("the job has ended at the same moment")
+	return err
 }
 
 // wakeUnlessWaiting wakes a job that has paused for a signal, but has no record of an open wait. A backup holds such a job

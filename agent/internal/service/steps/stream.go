@@ -18,6 +18,8 @@ import (
 const (
 	// maxWaitForSpace is how long a step waits for space. The app then gets 503, and sends the step again.
 	maxWaitForSpace = 5 * time.Second
+	// spaceInterval is how often such a step is tried during a long sweep, because acks free space too.
+	spaceInterval = 250 * time.Millisecond
 )
 
 // errSweeping means that a step has not been stored, but may fit once a sweep has ended.
@@ -79,7 +81,7 @@ func (s *stream) runSweep() (stepstore.Swept, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err == nil && swept.Deleted == 0 {
-		s.fruitless, s.restUntil = s.begun, time.Now().Add(time.Since(began))
+		s.fruitless, s.restUntil = s.begun, time.Now().Add(time.Since(began)-swept.Waited)
 	}
 	return swept, err
 }
@@ -103,7 +105,10 @@ func (s *stream) withRoom(ctx context.Context, awaited *atomic.Uint64, write fun
 			break
 		}
 		awaited.Store(first)
-		if _, err := s.sweep(ctx); err != nil {
+		brief, cancel := context.WithTimeout(ctx, spaceInterval)
+		_, err := s.sweep(brief)
+		cancel()
+		if err != nil && (!errors.Is(err, errSweeping) || ctx.Err() != nil) {
 			return err
 		}
 	}
