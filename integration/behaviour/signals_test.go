@@ -65,17 +65,8 @@ func TestTheAnswersToASignal(t *testing.T) {
 
 // The end of a job deletes the outcome of its wait. Here it falls between each two of a late sender's requests to NATS.
 func TestASenderThatRacesWithTheJobsEndHearsNoOtherOutcome(t *testing.T) {
-	raceWithTheJobsEnd(t, 20*time.Millisecond)
-}
-
-// This sender is so slow that a sweep deletes its late signal before it has finished its checks.
-func TestASweepDoesNotMakeALateSenderBelieveThatItHasWon(t *testing.T) {
-	raceWithTheJobsEnd(t, 700*time.Millisecond)
-}
-
-func raceWithTheJobsEnd(t *testing.T, roundTrip time.Duration) {
-	t.Helper()
 	withSteps(t, "steps: true", func(t *testing.T, q *harness.TrackedQueue) {
+		const roundTrip = 20 * time.Millisecond
 		network := q.Server.Link(t)
 		sender := harness.StartAgent(t, harness.Settings{ID: "sender", NATS: network.URL, YAML: q.YAML + "coordination: {lead: false}\n"})
 		network.Set(harness.LinkState{Delay: roundTrip / 2})
@@ -196,6 +187,32 @@ func TestASignalWakesTheRetryOfAJobThatDiesDuringTheCall(t *testing.T) {
 				a.SettleOne(woken[0], api.Settlement{Result: api.Ack})
 			} else if mustWake {
 				t.Errorf("after %d round trips, the sender got 201, but the retried job still waits", trips)
+			}
+		}
+	})
+}
+
+// Another signal arrives and lets the job end, between each two of a slow sender's requests to NATS. That sender is so slow
+// that a sweep can delete its late signal before it has finished its checks.
+func TestOnlyOneOfTwoSendersHearsThatItHasWon(t *testing.T) {
+	withSteps(t, "steps: true", func(t *testing.T, q *harness.TrackedQueue) {
+		const roundTrip = 700 * time.Millisecond
+		a, network := q.Leader, q.Server.Link(t)
+		slow := harness.StartAgent(t, harness.Settings{ID: "sender", NATS: network.URL, YAML: q.YAML + "coordination: {lead: false}\n"})
+		network.Set(harness.LinkState{Delay: roundTrip / 2})
+		for halfTrips := range 24 {
+			d := startWithStep(a, fmt.Sprint("job", halfTrips))
+			wins := func(sender *harness.Agent) bool {
+				answer, _, err := sender.Call(sender.HTTP, "POST", fmt.Sprint("/v1/queues/q/signals/go?seq=", d.Seq), nil)
+				return err == nil && answer.StatusCode == http.StatusCreated
+			}
+			slowWins := make(chan bool, 1)
+			go func() { slowWins <- wins(slow) }()
+			time.Sleep(time.Duration(halfTrips) * roundTrip / 2)
+			fastWins := wins(a)
+			a.SettleOne(d, api.Settlement{Result: api.Ack})
+			if <-slowWins && fastWins {
+				t.Errorf("after %d half round trips, both senders got 201", halfTrips)
 			}
 		}
 	})

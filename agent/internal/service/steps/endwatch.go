@@ -24,21 +24,25 @@ type endWatch struct {
 
 	unfinishedAt time.Time // the job is known not to have ended before this time
 	deadline     *api.Step // as read while the job was unfinished; nil if it had not reached its wait
+	outcome      *api.Step // likewise; if there is one, it has won, and the sender need not write
 }
 
-// begin reads the wait's deadline. Call it before the write, which must not follow if the job has ended.
+// begin reads the wait's records. Call it before the write, which must not follow if the job has ended.
 func (w *endWatch) begin(ctx context.Context) (ended bool, err error) {
 	if w.deadline, err = w.run.get(ctx, deadlineOf(w.name, 0)); err != nil {
 		return false, err
 	}
-	return w.hasEnded(ctx) // after the read, because a worker that has lost the job can store a deadline after the end
+	if w.outcome, err = w.run.get(ctx, outcomeOf(w.name, "")); err != nil {
+		return false, err
+	}
+	return w.hasEnded(ctx) // after the reads, because a worker that has lost the job can store records after the end
 }
 
 // check returns the wait's current deadline, or nil. Call it after the write. ended is false if no deletion can have come
 // before that write.
 func (w *endWatch) check(ctx context.Context) (deadline *api.Step, ended bool, err error) {
 	deadline, err = w.run.get(ctx, deadlineOf(w.name, 0))
-	if err != nil || deadline != nil && w.deadline != nil && deadline.At.Equal(w.deadline.At) {
+	if err != nil || w.outcome != nil || deadline != nil && w.deadline != nil && deadline.At.Equal(w.deadline.At) {
 		return deadline, false, err
 	}
 	ended, err = w.hasEnded(ctx)

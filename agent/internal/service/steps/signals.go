@@ -118,15 +118,11 @@ func (svc *Service) Signal(ctx context.Context, def *config.Queue, to *api.JobWa
 	if err != nil {
 		return nil, err
 	}
-	outcome := outcomeOf(name, string(value))
 	watch := &endWatch{run: r, name: name, askEnded: svc.hasEnded}
 	if ended, err := watch.begin(ctx); ended || err != nil {
 		return nil, cmp.Or(err, noSuchJob(def))
 	}
-	if watch.deadline != nil && !watch.deadline.Until.After(time.Now()) {
-		outcome = outcomeOf(name, timedOut)
-	}
-	outcome, created, err := svc.put(ctx, nil, r, outcome)
+	outcome, created, err := svc.putOutcome(ctx, watch, string(value))
 	switch {
 	case errors.Is(err, errNoRoomToBegin):
 		return nil, &api.Error{Code: api.CodeBroker, Message: "the signal was not stored, so send it again later: " + err.Error()}
@@ -143,6 +139,17 @@ func (svc *Service) Signal(ctx context.Context, def *config.Queue, to *api.JobWa
 		return nil, &api.Error{Code: api.CodeOutcomeUnknown, Message: "the signal is stored, but may not have reached the job, so send it again: " + err.Error()}
 	}
 	return &api.Signalled{Seq: job.Seq, Duplicate: !created}, nil
+}
+
+// putOutcome stores a signal's value, or the timeout if the deadline has passed, unless the wait has an outcome already.
+func (svc *Service) putOutcome(ctx context.Context, watch *endWatch, value string) (stored api.Step, created bool, err error) {
+	if watch.outcome != nil {
+		return *watch.outcome, false, nil
+	}
+	if watch.deadline != nil && !watch.deadline.Until.After(time.Now()) {
+		value = timedOut
+	}
+	return svc.put(ctx, nil, watch.run, outcomeOf(watch.name, value))
 }
 
 // wakeRecipient wakes a job for a signal that has just been stored. It fails if the job may have had another outcome.
