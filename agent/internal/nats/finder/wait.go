@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/internal/core/history"
 	"github.com/fairlead/fairlead/agent/internal/nats/tracker"
 )
 
@@ -61,19 +62,23 @@ func (ws *waiters) remove(number uint64) {
 }
 
 // addEnded completes a query's result with the jobs whose end the leader has announced to the waiter. Such jobs are
-// missing from the result if the queue keeps no history. The last argument is the maximum number of jobs in the result.
+// missing from the result if the queue keeps no history. The result grows to at most q.Max jobs.
 //
 // A leader that ends a job without reading its message does not know details such as the job's id. addEnded copies
 // those details from the jobs that the waiter's first query returned.
-func (ws *waiters) addEnded(w *waiter, r *tracker.Result, first []tracker.Found, most int) {
+func (ws *waiters) addEnded(w *waiter, r *tracker.Result, first []tracker.Found, q *tracker.Query) {
 	ws.mu.Lock()
 	defer ws.mu.Unlock()
 	for _, job := range w.ended {
+		// Until it has read a job, the leader also follows it for an id with the same hash. A notice can have a shortened id.
+		if q.ID != "" && job.ID != "" && job.ID != q.ID && job.ID != history.Shortened(api.Job{ID: q.ID}).ID {
+			continue
+		}
 		if i := slices.IndexFunc(first, func(f tracker.Found) bool { return isSameJob(&f.Job, &job) }); i >= 0 && job.EnqueuedAt.IsZero() {
 			job.ID, job.Kind, job.Delayed, job.EnqueuedAt = first[i].Job.ID, first[i].Job.Kind, first[i].Job.Delayed, first[i].Job.EnqueuedAt
 			job.Lock, job.LockLimit = first[i].Job.Lock, first[i].Job.LockLimit
 		}
-		if len(r.Found) < most && !slices.ContainsFunc(r.Found, func(f tracker.Found) bool { return isSameJob(&f.Job, &job) }) {
+		if len(r.Found) < q.Max && !slices.ContainsFunc(r.Found, func(f tracker.Found) bool { return isSameJob(&f.Job, &job) }) {
 			r.Found = append(r.Found, tracker.Found{Job: job})
 		}
 	}
@@ -198,7 +203,7 @@ func (w *asyncWait) handleResult(r tracker.Result, err error) {
 	}
 	isOver := w.query.Watch.For <= 0 || err != nil && !time.Now().Before(w.until)
 	if isOver || !slices.ContainsFunc(w.last.Found, func(f tracker.Found) bool { return f.Open }) {
-		f.waiters.addEnded(&w.waiter, w.last, w.first, w.query.Max)
+		f.waiters.addEnded(&w.waiter, w.last, w.first, &w.query)
 		w.done(*w.last, err)
 		return
 	}

@@ -154,6 +154,9 @@ func (s *search) inspect(seq uint64, m *queue.Message) (*api.Job, error) {
 			job.Progress = json.RawMessage(progress)
 		}
 		jobInfoOf(m).fill(&job)
+		if s.ID != "" && job.ID != "" && job.ID != s.ID { // only the hashes of the ids are equal
+			s.watches.unfollow(s.watch, seq)
+		}
 		if end == journal.Expired {
 			job.State, job.EndedAt, job.NextAt = api.JobExpired, m.Expires.UTC(), time.Time{}
 			job.Paused, job.PausedUntil = "", time.Time{}

@@ -75,6 +75,14 @@ func (ws *watches) follow(w *watch, seq uint64) {
 	}
 }
 
+// unfollow undoes follow.
+func (ws *watches) unfollow(w *watch, seq uint64) {
+	if w != nil {
+		delete(w.seqs, seq)
+		removeWatch(ws.bySeq, seq, w)
+	}
+}
+
 // followNewJob handles a job that has just entered the queue. Every subscription that matches the job's id and tenant
 // now also waits for this job's end.
 func (ws *watches) followNewJob(seq uint64, id, key string) {
