@@ -92,6 +92,8 @@ type FairShare struct {
 	Storage bool `yaml:"storage"`
 	// A busy tenant leaves free the slots that quiet tenants usually need, so that its slow or hanging jobs stop nobody. Workers must declare their slots, as the clients do.
 	SpareSlots bool `yaml:"spare_slots"`
+	// A tenant's slow jobs get only half of the slots that are left, until one of them has succeeded. So several tenants can hang without stopping the others. It needs `spare_slots`.
+	SlowStart bool `yaml:"slow_start"`
 	// How to find the tenant of a job that has no key.
 	KeyFrom *KeyFrom `yaml:"key_from"`
 }
@@ -381,6 +383,9 @@ func (q *Queue) PlanOf(key, named string) string {
 func (q Queue) KeysApart() bool {
 	return q.FairShare.Enabled || !q.SingleActiveConsumer && (q.OrderedKeys || q.ConcurrencyPerKey > 0 || len(q.Plans) > 0)
 }
+
+// StartsSlowly reports whether fair_share.slow_start is set, and can take effect.
+func (q Queue) StartsSlowly() bool { return q.FairShare.SlowStart && q.KeepsSpareSlots() }
 
 // KeepsSpareSlots reports whether fair_share.spare_slots is set, and can take effect.
 func (q Queue) KeepsSpareSlots() bool {

@@ -49,6 +49,8 @@ func TestWarningsAboutWhatIsNotSharedFairly(t *testing.T) {
 		{"fair_share: true, plans: {default: {cost_rate: 9/s}}", nil},
 		{"limits: {cost_rate: 9/s}", nil},
 		{"fair_share: {spare_slots: true}", nil},
+		{"fair_share: {spare_slots: true, slow_start: true}", nil},
+		{"fair_share: {spare_slots: true, slow_start: true, enabled: false}", []string{"spare_slots", "slow_start"}},
 		{"fair_share: {spare_slots: true, enabled: false}", []string{"spare_slots"}},
 		{"fair_share: {spare_slots: true}, single_active_consumer: true", []string{"spare_slots"}},
 	} {

@@ -115,14 +115,18 @@ func (d *decoder) checkQueue(at string, q *Queue) {
 	d.checkSchedules(at, q)
 }
 
-// checkIsolation checks that a queue's fair_share.by, fair_share.spare_slots, bursts and limits.headroom have the other
-// settings that they require.
+// checkIsolation checks that a queue's fair_share.by, fair_share.spare_slots, fair_share.slow_start, bursts and
+// limits.headroom have the other settings that they require.
 func (d *decoder) checkIsolation(at string, q *Queue) {
 	if q.FairShare.By == "turns" {
 		q.FairShare.By = ShareByTurns
 	}
 	d.warn(q.FairShare.By != ShareByTurns && !q.FairShare.Enabled, at+".fair_share.by", "this setting has no effect while fair_share is off")
 	d.warn(q.FairShare.SpareSlots && !q.KeepsSpareSlots(), at+".fair_share.spare_slots", "this setting has no effect while fair_share is off, or with a single active consumer")
+	d.check(q.FairShare.SlowStart && !q.FairShare.SpareSlots && d.isValid(at+".fair_share.spare_slots"), at+".fair_share.slow_start",
+		"this setting needs spare_slots: set spare_slots to true, or remove slow_start")
+	d.warn(q.FairShare.SlowStart && q.FairShare.SpareSlots && !q.StartsSlowly(), at+".fair_share.slow_start",
+		"this setting has no effect while fair_share is off, or with a single active consumer")
 	l, limits := q.Limits, at+".limits"
 	d.check(l.Burst > 0 && l.Rate.Starts == 0 && d.isValid(limits+".rate"), limits+".burst", "this setting needs a rate: set rate to a value such as 100/m")
 	d.checkCostBurst(limits, l.CostBurst, l.CostRate)

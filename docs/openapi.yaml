@@ -1578,6 +1578,8 @@ components:
         empty_takes: {type: integer, format: int64, description: those that brought nothing}
         limited: {type: boolean, description: workers have free handlers that concurrency keeps idle}
         failing: {type: boolean, description: its last failing_after attempts have all failed}
+        slots: {type: integer, format: int64, description: "that its workers declare; absent if a worker declares none"}
+        order: {enum: [turns], description: absent if an earlier queue always goes first}
     CapsuleQueue:
       type: object
       required: [name, backs_off]
@@ -1924,7 +1926,7 @@ components:
       properties:
         key: {type: string, description: "the tenant whose limit it is; absent: that of the queue, unless kind is set"}
         waiting: {type: integer, format: int64}
-        because: {enum: [in_flight, rate, cost_rate, headroom, snoozed, isolation, paused, ordered, lock, storage, spare_slots]}
+        because: {enum: [in_flight, rate, cost_rate, headroom, snoozed, isolation, paused, ordered, lock, storage, spare_slots, slow_start]}
         limit: {type: integer, format: int64, description: "how many may be in flight, or start"}
         per: {description: of a rate, enum: [second, minute, hour, day]}
         says: {type: string, description: all of it in a sentence}

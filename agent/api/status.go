@@ -67,6 +67,18 @@ type CapsuleStatus struct {
 	Limited bool `json:"limited,omitempty"`
 	// Failing is true if the capsule's last attempts have all failed; capsules[].failing_after sets their number.
 	Failing bool `json:"failing,omitempty"`
+	// Slots is how many jobs the capsule's workers can run at once, by their own account. It is 0 if that is unknown.
+	Slots int `json:"slots,omitempty"`
+	// Order is "turns" if the queues take turns. It is "" if an earlier queue always goes first.
+	Order string `json:"order,omitempty"`
+}
+
+// MaxRunning returns how many jobs the capsule can run at once: its limit, or its workers' slots if they are fewer.
+func (c *CapsuleStatus) MaxRunning() int {
+	if c.Slots == 0 {
+		return c.Concurrency
+	}
+	return min(max(c.Slots, c.InFlight), c.Concurrency)
 }
 
 // CapsuleQueue describes whether and how a capsule serves one of its queues. A capsule reports its queues in their
@@ -228,6 +240,8 @@ const (
 
 	// HeldBySpareSlots means that a busy tenant leaves the free slots to quiet tenants. The limit is the number of kept slots.
 	HeldBySpareSlots = "spare_slots"
+	// HeldBySlowStart means that a tenant has as many jobs that may never end as it may run. The limit is that number.
+	HeldBySlowStart = "slow_start"
 )
 
 // HeldBack describes a limit that keeps waiting jobs from starting, and how many jobs it affects.

@@ -141,6 +141,7 @@ type source struct {
 	standby         bool
 	empty           bool // the last take got fewer jobs than it requested
 	fullTakes       int  // how many takes in a row have left jobs waiting
+	doubtful        int  // the percentage of the queue's running jobs that may never end, as of the last take
 	unconstrained   bool // the last reply said that no settlement would make more jobs available
 	tenure          *broker.Tenure
 	canPark         bool // the leader would hold a take until a job arrives

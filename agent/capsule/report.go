@@ -30,14 +30,21 @@ func (c *Capsule) Slots(queue string) spare.Report {
 		return spare.Report{Slots: own.load.Unsettled(), Standby: len(c.pulls) > 0}
 	}
 	slots, known := c.workerSlots(now)
+	var others spare.OtherQueues
 	for _, s := range c.sources {
+		if s == own {
+			continue
+		}
+		running := s.load.Unsettled()
+		others.Running += running
 		// A queue with a backlog takes every slot that is left free. If its slots did not count, the named queue would
 		// leave it one slot after another.
-		if s != own && s.fullTakes < backlogTakes {
-			slots -= s.load.Unsettled()
+		if s.fullTakes >= backlogTakes {
+			others.Counted += running
+			others.Doubtful += (running*s.doubtful + 50) / 100
 		}
 	}
-	return spare.Report{Slots: max(slots, 0), Unknown: !known}
+	return spare.Report{Slots: max(slots-others.Running+others.Counted, 0), Unknown: !known, Others: others}
 }
 
 // ProvenSlots returns how many jobs of the named queue the capsule runs, plus those that its open pulls ask for.

@@ -35,8 +35,10 @@ func (s *slotSession) pull(most int) []*broker.Message {
 }
 
 // wantSlotsDuringPull checks the slots while a pull of the session is being served, as a take sees them.
-func (s *slotSession) wantSlotsDuringPull(when string, most, want int) {
-	s.r.set("a", func(seat *fakeSeat) { seat.after = func() { s.r.wantSlots(when, "a", spare.Report{Slots: want}) } })
+func (s *slotSession) wantSlotsDuringPull(when string, most, want int, others spare.OtherQueues) {
+	s.r.set("a", func(seat *fakeSeat) {
+		seat.after = func() { s.r.wantSlots(when, "a", spare.Report{Slots: want, Others: others}) }
+	})
 	time.Sleep(poll)
 	s.pull(most)
 }
@@ -94,8 +96,8 @@ func TestAnotherQueuesSlotsAreNotFreeUnlessItWouldTakeAll(t *testing.T) {
 		r.publish("b", 1, 2)
 		s.pull(8)
 		r.publish("b", 3, 4, 5)
-		s.wantSlotsDuringPull("beside two jobs of another queue", 1, 6)
-		s.wantSlotsDuringPull("after one full take", 1, 5)
-		s.wantSlotsDuringPull("beside a backlog", 1, 8)
+		s.wantSlotsDuringPull("beside two jobs of another queue", 1, 6, spare.OtherQueues{Running: 2})
+		s.wantSlotsDuringPull("after one full take", 1, 5, spare.OtherQueues{Running: 3})
+		s.wantSlotsDuringPull("beside a backlog", 1, 8, spare.OtherQueues{Running: 4, Counted: 4})
 	})
 }

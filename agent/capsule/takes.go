@@ -162,7 +162,7 @@ func (c *Capsule) recordTakeResult(s *source, r *leader.TakeResult, woken bool, 
 		s.leaderlessSince = now
 	}
 	s.latency = now.Sub(c.takeSentAt)
-	s.empty, s.canPark = r.State == leader.Dry, r.Parks
+	s.empty, s.canPark, s.doubtful = r.State == leader.Dry, r.Parks, r.Doubtful
 	if s.fullTakes++; r.State != "" {
 		s.fullTakes = 0
 	}

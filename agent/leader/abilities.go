@@ -25,10 +25,12 @@ const (
 	signalsAbility = "signals"
 	// spareSlotsAbility means that the agent applies fair_share.spare_slots.
 	spareSlotsAbility = "spare_slots"
+	// slowStartAbility means that the agent applies fair_share.slow_start.
+	slowStartAbility = "slow_start"
 )
 
 // ownAbilities lists the abilities of this version. It must not be modified.
-var ownAbilities = append(journal.KnownFeatures(), negotiationAbility, plansAbility, erasuresAbility, storageAbility, signalsAbility, spareSlotsAbility)
+var ownAbilities = append(journal.KnownFeatures(), negotiationAbility, plansAbility, erasuresAbility, storageAbility, signalsAbility, spareSlotsAbility, slowStartAbility)
 
 // announceAbilities adds the leader's abilities to its answer to a heartbeat. Members up to 0.6.0 read only the flags.
 func (a *Answer) announceAbilities() {

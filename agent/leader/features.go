@@ -98,6 +98,8 @@ func olderLeaderNotice(a *Answer, def *config.Queue) string {
 		return older + "fair_share.storage has only part of its effect until that agent is upgraded"
 	case !a.Can(spareSlotsAbility) && def.KeepsSpareSlots():
 		return older + "fair_share.spare_slots has no effect until that agent is upgraded"
+	case !a.Can(slowStartAbility) && def.StartsSlowly():
+		return older + "fair_share.slow_start has no effect until that agent is upgraded"
 	}
 	return ""
 }

@@ -114,6 +114,12 @@ func combined(w *faultProfile) {
 	w.locked = true
 }
 
+// slowStart is like spareSlots, but tenants also have to start slowly.
+func slowStart(w *faultProfile) {
+	spareSlots(w)
+	w.alsoDefine(func(def *config.Queue) { def.FairShare.SlowStart = true })
+}
+
 // spareSlots is a fault profile with enough slow jobs that tenants have to leave slots free.
 func spareSlots(w *faultProfile) {
 	w.slow, w.messages = 0.4, 2
@@ -174,6 +180,8 @@ var weathers = []struct {
 	{"combined, plans", func(w *faultProfile) { combined(w); w.plans, w.total = true, 6 }},
 	{"combined, backups", func(w *faultProfile) { combined(w); w.backups = true }},
 	{"spare slots", spareSlots},
+	{"slow start", slowStart},
+	{"slow start, combined", func(w *faultProfile) { combined(w); stepped(w); slowStart(w) }},
 	{"spare slots, combined", func(w *faultProfile) { combined(w); stepped(w); spareSlots(w) }},
 	{"paused kinds", func(w *faultProfile) { w.script = (*sim).pauseKinds }},
 	{"paused kinds, ordered", func(w *faultProfile) { w.script, w.ordered = (*sim).pauseKinds, true }},

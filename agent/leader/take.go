@@ -19,6 +19,8 @@ type TakeResult struct {
 	State State
 	Tight bool // a settlement may allow more jobs to start
 	Parks bool // with Dry: a take with Park would wait at the leader, so it can be sent at once
+	// Doubtful is the percentage of the queue's running jobs that may never end. It is 0 without fair_share.slow_start.
+	Doubtful int
 }
 
 const (
@@ -105,7 +107,10 @@ func (m *Member) handleTakeAnswer(t Take, sent time.Time, a *Answer) TakeResult 
 	}
 	jobs := m.held.Add(journal.Delivery{Boot: m.o.Boot, Take: t.No}, a.Taken)
 	m.reportAdvice(a.Advice)
-	return TakeResult{Taken: a.Taken, Jobs: jobs, No: t.No, Asked: sent.Add(a.Parked), State: a.State, Tight: a.Tight, Parks: a.Modern && m.shouldPark(now)}
+	return TakeResult{
+		Taken: a.Taken, Jobs: jobs, No: t.No, Asked: sent.Add(a.Parked), State: a.State, Tight: a.Tight, Parks: a.Modern && m.shouldPark(now),
+		Doubtful: a.Doubtful,
+	}
 }
 
 // Unpark asks the leader to answer this agent's parked requests now. A parked request is a request for jobs that found

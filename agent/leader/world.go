@@ -312,6 +312,8 @@ type Answer struct {
 	Succeed   bool          `json:"succeed,omitempty"`    // to a heartbeat: the leader has resigned, and this member should campaign
 	Parked    time.Duration `json:"parked,omitempty"`     // to a take: how long it was parked
 	Dormant   bool          `json:"dormant,omitempty"`    // to a heartbeat: the queue has long been empty, so skip the next one
+	// Doubtful is set in the answer to a take: the percentage of the queue's running jobs that may never end.
+	Doubtful int `json:"doubtful,omitempty"`
 	// Undelivered may be nil. Otherwise the [World] calls it if it is certain that nobody received the answer.
 	Undelivered func() `json:"-"`
 

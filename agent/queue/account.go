@@ -157,7 +157,7 @@ func (s *accounts) updateNextStart(t *tenant) {
 		next = a.Crashed.Add(crashRetention)
 	}
 	if next > now && (t.timerAt <= now || next < t.timerAt) {
-		t.timerAt, t.timerLevel = next, s.def.Levels
+		t.timerAt, t.timerLevel = next, int32(s.def.Levels)
 		s.setTimer(t)
 	}
 }
@@ -166,8 +166,8 @@ func (s *accounts) updateNextStart(t *tenant) {
 // timers, and this timer goes into the heap of the highest level in which the tenant has jobs. setTimer does nothing if
 // the timer is already in that heap or in that of a higher level.
 func (s *accounts) setTimer(t *tenant) {
-	if t.timerAt > s.clock.at && len(t.shares) > 0 && t.shares[0].level < t.timerLevel {
-		t.timerLevel = t.shares[0].level
+	if t.timerAt > s.clock.at && len(t.shares) > 0 && t.shares[0].level < int(t.timerLevel) {
+		t.timerLevel = int32(t.shares[0].level)
 		s.refills[t.timerLevel].Add(s.clock.timeOf(t.timerAt), t)
 	}
 }

@@ -69,8 +69,8 @@ func (q *Queue) findHigherLevel(s *share) (_ handover, found bool) {
 		promised := q.countHandovers(func(h handover) bool { return h.level == level })
 		runnable, awake := q.runnableIn(level)-promised, q.sched.hasWork(level)
 		for _, other := range totals.byBacklog.top(listedShares) {
-			unlocked := q.unlockedRunnable(other)
-			runnable -= other.demand.runnableWith(q.requiredByQueue()) - unlocked + min(q.keptFrom(other), unlocked)
+			startable := q.ableToUseSlots(other)
+			runnable -= other.demand.runnableWith(q.requiredByQueue()) - startable + min(q.keptFrom(other), startable)
 			awake = awake || other.suspended
 		}
 		if runnable > 0 && awake {
@@ -95,12 +95,15 @@ func (q *Queue) findUnderserved(s *share) (best handover, found bool) {
 	for _, other := range q.totals.levels[s.level].byNeed.top(len(q.handovers) + listedShares) {
 		promised := q.countHandovers(func(h handover) bool { return !h.urgent && h.to == other.key }) + q.keptFrom(other)
 		slots := slotsByWeight(other.tenant.inFlight()+promised+1, q.currentWeight(other.tenant))
-		if other != s && (other.awake || other.suspended) && slots <= most && q.unlockedRunnable(other) > promised {
+		if other != s && (other.awake || other.suspended) && slots <= most && q.ableToUseSlots(other) > promised {
 			best, found, most = handover{level: s.level, to: other.key}, true, slots-1
 		}
 	}
 	return best, found
 }
+
+// ableToUseSlots estimates how many of the share's jobs could use slots that other jobs give up.
+func (q *Queue) ableToUseSlots(s *share) int { return min(q.unlockedRunnable(s), q.slowStarts(s)) }
 
 // unlockedRunnable estimates how many of the share's runnable jobs need no lock that is taken. While the queue's
 // rate or budget holds jobs back, it counts only the paused jobs that are exempt.

@@ -168,10 +168,10 @@ func (t *tenant) countHeld(reason holds.Reason) int {
 		return t.blocked()
 	case holds.Isolation:
 		return t.sum(countIsolatedReady)
-	case holds.SpareSlots: // its urgent levels may be free to start
+	case holds.SlowStart, holds.SpareSlots: // its urgent levels may be free to start
 		held := 0
 		for _, s := range t.shares {
-			if s.leavesSpare {
+			if s.slotHolds().Has(reason) {
 				held += s.waiting()
 			}
 		}
@@ -206,11 +206,27 @@ func (q *Queue) describeTenantHold(reason holds.Reason, t *tenant) *Held {
 		return explain(h, "other jobs hold the locks that these jobs need")
 	case holds.Order:
 		return heldByOrder(h)
+	case holds.SlowStart:
+		h.Limit = q.slowStartLimit(t)
+		return explain(h, fmt.Sprintf("%s, and may use %d until one of its slow jobs succeeds (slow_start)", q.describeSlots(t), h.Limit))
 	case holds.SpareSlots:
 		h.Limit = q.spare.rule.Kept(q.slots())
-		return explain(h, fmt.Sprintf("it uses %d of %d slots, and leaves %d free for other tenants (spare_slots)", t.inFlight(), q.slots(), h.Limit))
+		leaves := "leaves"
+		if q.freeSlots(0)-q.spare.fleet.Others().Counted < h.Limit {
+			leaves = "takes no more until that leaves"
+		}
+		return explain(h, fmt.Sprintf("%s, and %s %d free for other tenants (spare_slots)", q.describeSlots(t), leaves, h.Limit))
 	}
 	return explain(h, "the tenant is "+h.Because)
+}
+
+// describeSlots says how many of the workers' slots a tenant uses, and how many the jobs of other queues hold.
+func (q *Queue) describeSlots(t *tenant) string {
+	others := q.spare.fleet.Others()
+	if others.Running == 0 || q.slots() == q.def.Limits.InFlight {
+		return fmt.Sprintf("it uses %d of %d slots", t.inFlight(), q.slots())
+	}
+	return fmt.Sprintf("it uses %d of %d slots while other queues use %d", t.inFlight(), q.slots()+others.Running-others.Counted, others.Running)
 }
 
 func heldByOrder(h Held) *Held {

@@ -41,7 +41,12 @@ func (q *Queue) shareHolds(s *share) holds.Set {
 	return set | q.tenantHolds(t) |
 		holds.TenantStorage.If(q.storage.tenants[s.key].blocksNewJobs(s)) |
 		holds.Quarantine.If(t.quarantined && countRunningAlone(&s.jobs.Counts) > 0) |
-		holds.SpareSlots.If(s.leavesSpare)
+		s.slotHolds()
+}
+
+// slotHolds returns the reasons for which the share leaves slots to other tenants, as of the last review.
+func (s *share) slotHolds() holds.Set {
+	return holds.SlowStart.If(s.startsSlowly) | holds.SpareSlots.If(s.leavesSpare)
 }
 
 // tenantHolds returns the reasons that apply to all of a tenant's levels.
@@ -76,7 +81,10 @@ func (q *Queue) isBacklogBehindOrder(s *share) bool {
 func (q *Queue) holdsAmong(t *tenant) (set holds.Set) {
 	for _, s := range t.shares {
 		own := q.shownHolds(s) | holds.Order.If(q.isBacklogBehindOrder(s) && s.waiting() > 1)
-		set |= own &^ (holds.Order.If(s.waiting() == 0) | holds.SpareSlots.If(s.waiting() == 0))
+		if s.waiting() == 0 {
+			own &^= holds.Order.If(true) | holds.KeepingSlots
+		}
+		set |= own
 	}
 	return set | holds.Isolation.If(!t.quarantined && t.sum(countIsolatedReady) > 0) | holds.Lock.If(t.blocked() > 0)
 }

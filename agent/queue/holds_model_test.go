@@ -82,6 +82,7 @@ func newHoldsModel(t *testing.T, seed uint64) *holdsModel {
 	if !o.oneIn(6) {
 		def.FairShare = config.FairShare{Enabled: true, Storage: o.oneIn(2), By: anyOf(o, config.ShareByTurns, config.ShareByCost, config.ShareByTime)}
 		def.FairShare.SpareSlots, def.OrderedKeys = o.oneIn(2), o.oneIn(6)
+		def.FairShare.SlowStart = def.FairShare.SpareSlots && o.oneIn(2)
 		def.Plans = map[string]config.Plan{config.DefaultPlan: {
 			InFlight: sometimes(o, 3, 2),
 			Rate:     sometimes(o, 4, config.Rate{Starts: 1, Per: time.Second}),
@@ -136,7 +137,7 @@ func (o *holdsModel) step() {
 		o.log("wake")
 		o.q.Wake(o.now, Wake{})
 	case op == 22 && o.oneIn(2):
-		o.fleet = spare.Report{Slots: anyOf(o, 0, 4, 4, 5, 16), Unknown: o.oneIn(8)}
+		o.fleet = spare.Report{Slots: anyOf(o, 0, 2, 4, 4, 5, 16), Unknown: o.oneIn(8)}
 		o.log("fleet", o.fleet)
 	default:
 		o.now = o.now.Add(700 * time.Millisecond)
@@ -218,6 +219,12 @@ func (o *holdsModel) endOne() {
 // checkReasons runs when a free worker has got no job.
 func (o *holdsModel) checkReasons() {
 	status := o.q.Numbers(o.now, 9)
+	doubtful := 0
+	for _, t := range o.q.tenants {
+		o.require(t.spare.Doubtful() <= t.inFlight(), "only running jobs are doubtful", t.key)
+		doubtful += t.spare.Doubtful()
+	}
+	o.require(doubtful == o.q.spare.rule.Doubtful(), "the doubtful jobs add up", doubtful)
 	o.require(status.Levels[0].Runnable+status.Levels[1].Runnable == 0 || o.q.KeepsSlots(), "a job that cannot start is not runnable", status.Held)
 	for _, m := range o.messages {
 		if !o.q.Ready(o.now, m.Seq) {
@@ -269,6 +276,9 @@ func (o *holdsModel) isTrue(h Held, key string) bool {
 		return o.crashes
 	case api.HeldByStorage:
 		return ofQueue && def.Storage.JournalBytes > 0 || ofTenant && def.FairShare.Storage && o.q.storage.tenants[key].holdsStarts()
+	case api.HeldBySlowStart:
+		slots := max(o.fleet.Slots, all)
+		return def.FairShare.SlowStart && !o.fleet.Unknown && slots >= 2 && own >= h.Limit && h.Limit >= 1 && h.Limit <= (slots+1)/2
 	case api.HeldBySpareSlots:
 		slots := max(o.fleet.Slots, all)
 		return def.FairShare.SpareSlots && !o.fleet.Unknown && slots >= 4 && own >= spare.Few(slots) && slots-all <= h.Limit+def.Limits.Headroom

@@ -33,6 +33,7 @@ type share struct {
 	inLane       [journal.Alone + 1]bool // by degree: it takes turns in that lane of isolation
 	required     holds.Exemption         // what the reasons in held require of a job
 	leavesSpare  bool                    // see reviewSpare
+	startsSlowly bool                    // see reviewSpare
 	suspended    bool                    // it would be awake if no slots were kept, and keeps its place in the scheduler
 	resumes      bool                    // it is in one of the resumeLanes
 	awake        bool                    // it is in the scheduler, because it has a job that may start
@@ -164,7 +165,7 @@ func (q *Queue) refresh(s *share) {
 	q.totals.markDirty(s.tenant)
 	s.held = q.shareHolds(s)
 	suspends := false
-	if s.leavesSpare {
+	if s.slotHolds() != 0 {
 		s.required = s.requiredWithMoreSlots()
 		suspends = q.mayStartJob(s)
 	}
@@ -194,7 +195,7 @@ func (q *Queue) refresh(s *share) {
 
 // requiredWithMoreSlots returns the exemption that the share's jobs would need if no slots were kept.
 func (s *share) requiredWithMoreSlots() holds.Exemption {
-	return (s.held &^ holds.SpareSlots.If(true)).Required()
+	return (s.held &^ holds.KeepingSlots).Required()
 }
 
 // mayStartJob reports whether the share has a ready job with the exemption in s.required.

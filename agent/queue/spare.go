@@ -9,10 +9,10 @@ import (
 	"github.com/fairlead/fairlead/agent/journal"
 )
 
-// This file connects the rule of package spare to the tenants and the job table.
+// This file connects the rules of package spare to the tenants and the job table.
 
-// spareSlots is the state of fair_share.spare_slots. Only the busy tenants can be held, and they are 15 at most. So
-// Queue.reviewSpare can visit them all before each decision.
+// spareSlots is the state of fair_share.spare_slots and fair_share.slow_start. Only the busy tenants can be held, and they
+// are 15 at most. So Queue.reviewSpare can visit them all before each decision.
 type spareSlots struct {
 	on        bool
 	rule      spare.Rule
@@ -27,7 +27,9 @@ type spareSlots struct {
 func (q *Queue) resetSpare() {
 	p := &q.spare
 	p.on, p.busy, p.holding, p.sampledAt = q.def.KeepsSpareSlots(), nil, false, q.at
-	if p.rule.ForgetTenants(); !p.on {
+	p.rule.ForgetTenants()
+	p.rule.SlowStart = q.def.StartsSlowly()
+	if !p.on {
 		*p, q.state.Sharing = spareSlots{}, journal.Sharing{}
 	}
 }
@@ -45,21 +47,23 @@ func (q *Queue) ReportSlots(now time.Time, boot string, r SlotReport) {
 }
 
 // slots returns the fleet's size. A job that runs counts as a slot, even if its agent reports none.
-func (q *Queue) slots() int {
-	n := q.jobs.InFlight() + q.spare.fleet.Free()
-	if limit := q.def.Limits.InFlight; limit > 0 {
-		return min(n, limit)
+func (q *Queue) slots() int { return q.capSlots(q.jobs.InFlight()+q.spare.fleet.Free(), 0) }
+
+// capSlots returns how many of n slots the queue's limits let the given level use.
+func (q *Queue) capSlots(n, level int) int {
+	switch limits := &q.def.Limits; {
+	case limits.InFlight == 0:
+		return n
+	case level == 0:
+		return min(n, limits.InFlight)
+	default:
+		return min(n, limits.InFlight-limits.Headroom)
 	}
-	return n
 }
 
 // freeSlots returns how many more jobs of the given level could start.
 func (q *Queue) freeSlots(level int) int {
-	n := q.slots()
-	if limits := &q.def.Limits; level > 0 && limits.Headroom > 0 {
-		n = min(n, limits.InFlight-limits.Headroom)
-	}
-	return max(n-q.jobs.InFlight(), 0)
+	return max(q.capSlots(q.slots(), level)-q.jobs.InFlight(), 0)
 }
 
 // noteSpareTenant tells the rule that a tenant has a new job.
@@ -78,6 +82,19 @@ func (q *Queue) noteSpareMove(j *jobs.Job) {
 	}
 }
 
+// noteSpareEnd tells the rule that a handler has ended. A pause between steps counts as a success, because the job has
+// shown that it gives its slot back. Any other snooze says nothing about the tenant's next jobs.
+func (q *Queue) noteSpareEnd(j *jobs.Job, how *Settlement) {
+	t := &shareOfJob(j).tenant.spare
+	t.NoteEnd(j.Since, q.at, q.slots())
+	if how.Result == Snooze && how.Pause == 0 {
+		return
+	}
+	// A job that is being revoked was cancelled, or has exceeded its time limit unless its agent says otherwise.
+	revoked := j.State == jobs.Revoking && (!how.Timed || q.jobs.Cancelled(j.Seq))
+	t.NoteOutcome(j.Since, q.at, !revoked && (how.Result == Ack && !how.Failed || how.Result == Snooze))
+}
+
 // updateSpare tells the rule that a tenant's jobs have changed.
 func (q *Queue) updateSpare(t *tenant) {
 	if !q.spare.on {
@@ -87,7 +104,7 @@ func (q *Queue) updateSpare(t *tenant) {
 	for _, s := range t.shares {
 		a.Running += s.jobs.InFlight()
 		a.Waiting += s.waiting()
-		a.CanStart = a.CanStart || s.awake || s.suspended
+		a.CanStart = a.CanStart || s.awake || s.suspended && !s.startsSlowly
 	}
 	slots := q.slots()
 	q.spare.rule.Update(q.at, &t.spare, a, slots)
@@ -107,12 +124,12 @@ func (q *Queue) sampleSpare() {
 	p.sampledAt = p.sampledAt.Add(missed * spare.SampleInterval)
 	p.fleet.Expire(q.at)
 	for _, t := range p.busy {
-		t.spare.SetRunsSlowJob(false)
+		t.spare.ResetSlowJobs()
 	}
 	for j := range q.inFlight() {
 		t := shareOfJob(j).tenant
 		if t.busy && q.at.Sub(j.Since) >= spare.QuickJob {
-			t.spare.SetRunsSlowJob(true)
+			t.spare.CountSlowJob()
 		}
 		q.updateSpare(t) // the fleet's size may have changed
 	}
@@ -149,9 +166,9 @@ func (q *Queue) reviewSpare() {
 	p.holding = false
 	for i := 0; i < len(p.busy); i++ { // a refresh can add a tenant
 		for _, s := range slices.Backward(p.busy[i].shares) { // a refresh can delete the share, so go from the end
-			held := q.mustLeaveSpare(s, q.freeSlots(s.level))
-			if held != s.leavesSpare {
-				s.leavesSpare = held
+			startsSlowly, leavesSpare := q.slowStarts(s) == 0, q.mustLeaveSpare(s, q.freeSlots(s.level))
+			if startsSlowly != s.startsSlowly || leavesSpare != s.leavesSpare {
+				s.startsSlowly, s.leavesSpare = startsSlowly, leavesSpare
 				q.refresh(s)
 			}
 			p.holding = p.holding || s.suspended
@@ -160,24 +177,54 @@ func (q *Queue) reviewSpare() {
 	few := spare.Few(q.slots())
 	p.busy = slices.DeleteFunc(p.busy, func(t *tenant) bool {
 		if t.busy = t.inFlight() >= few; !t.busy {
-			t.spare.SetRunsSlowJob(false)
+			t.spare.ResetSlowJobs()
 		}
 		return !t.busy
 	})
 }
 
-// mustLeaveSpare reports whether the share may start no job while the given number of slots is free.
-func (q *Queue) mustLeaveSpare(s *share, free int) bool {
-	p, t := &q.spare, s.tenant
-	r := spare.Request{Key: t.key, Slots: q.slots(), Free: free}
-	if p.lifted || !p.fleet.IsKnown() || t.spare.IsQuick() || free > p.rule.Kept(r.Slots) { // the last two are only shortcuts
-		return false
-	}
-	for _, own := range t.shares {
+// requestOf describes the share's wish to start a job, as far as both rules need it.
+func (q *Queue) requestOf(s *share) spare.Request {
+	fleet := &q.spare.fleet
+	usable := q.jobs.InFlight() + max(fleet.Free()-fleet.Others().Doubtful, 0)
+	r := spare.Request{Key: s.key, Slots: q.slots(), Usable: q.capSlots(usable, s.level)}
+	for _, own := range s.tenant.shares {
 		if own.level <= s.level {
 			r.Running += own.jobs.InFlight()
 		}
 	}
+	return r
+}
+
+// slowStarts returns how many more of the share's jobs the slow start allows now.
+func (q *Queue) slowStarts(s *share) int {
+	p := &q.spare
+	if !p.rule.SlowStart || p.lifted || !p.fleet.IsKnown() {
+		return spare.Unlimited
+	}
+	return p.rule.Starts(q.at, &s.tenant.spare, q.requestOf(s))
+}
+
+// slowStartLimit returns how many slots the slow start allows a tenant that it holds, at the highest level that is held.
+func (q *Queue) slowStartLimit(t *tenant) int {
+	held := t.shares[max(slices.IndexFunc(t.shares, func(s *share) bool { return s.startsSlowly }), 0)]
+	return q.spare.rule.Limit(&t.spare, q.requestOf(held))
+}
+
+// DoubtfulPercent returns which part of the running jobs may never end, for all that the slow start knows. It is 0
+// without that setting.
+func (q *Queue) DoubtfulPercent() int {
+	return 100 * q.spare.rule.Doubtful() / max(q.jobs.InFlight(), 1)
+}
+
+// mustLeaveSpare reports whether the share may start no job while the given number of slots is free.
+func (q *Queue) mustLeaveSpare(s *share, free int) bool {
+	p, t := &q.spare, s.tenant
+	if p.lifted || !p.fleet.IsKnown() || t.spare.IsQuick() || free > p.rule.Kept(q.slots()) { // the last two are only shortcuts
+		return false
+	}
+	r := q.requestOf(s)
+	r.Free = free
 	for _, other := range p.busy {
 		if running := other.inFlight(); other == t || running > spare.Few(r.Slots) && !other.spare.IsQuick() {
 			r.Lasting += running
@@ -193,7 +240,7 @@ func (q *Queue) KeepsSlots() bool { return q.spare.holding }
 // keptFrom returns how many of the share's jobs wait only because slots are kept. No job gives way for those. If a freed
 // slot would be kept too, that is all of them.
 func (q *Queue) keptFrom(s *share) int {
-	if !s.suspended {
+	if !s.suspended || !s.leavesSpare {
 		return 0
 	}
 	if free := q.freeSlots(s.level); !q.mustLeaveSpare(s, free+1) {

@@ -164,9 +164,13 @@ func TestKeepingASlotMakesNoJobGiveWay(t *testing.T) {
 }
 
 func TestTheStatusNamesWhatFreesSlots(t *testing.T) {
-	for want, spareSlots := range map[string]bool{"set fair_share: {spare_slots: true} or a timeout, or": false, "set a timeout, or": true} {
-		s := sparing(t, func(def *config.Queue) { def.FairShare.By, def.FairShare.SpareSlots = config.ShareByTime, spareSlots })
-		s.reportSlots("b", 3)
+	for want, settings := range map[string]config.FairShare{
+		"set fair_share: {spare_slots: true, slow_start: true} or a timeout, or": {},
+		"set fair_share: {slow_start: true} or a timeout, or":                    {SpareSlots: true},
+		"set a timeout, or": {SpareSlots: true, SlowStart: true},
+	} {
+		settings.Enabled, settings.By = true, config.ShareByTime
+		s := sparing(t, func(def *config.Queue) { def.FairShare = settings })
 		s.publish(repeat(3, "p1.busy")...)
 		s.next(3)
 		s.reportFor(time.Minute, 3)

@@ -28,6 +28,14 @@ func initQueue(t *testing.T) config.Queue {
 	return cfg.Queues[0]
 }
 
+// spareOnlyQueue returns the queue that fairlead init wrote in 0.9.0.
+func spareOnlyQueue(t *testing.T) config.Queue {
+	t.Helper()
+	def := initQueue(t)
+	def.FairShare.SlowStart = false
+	return def
+}
+
 // workload runs tenants' jobs on one agent's slots, in virtual time.
 type workload struct {
 	*stream
@@ -56,6 +64,7 @@ type simTenant struct {
 type simJob struct {
 	tenant            *simTenant
 	arrival, duration time.Duration
+	fails             bool
 }
 
 func newWorkload(t *testing.T, def config.Queue, slots int, seed uint64) *workload {
@@ -89,8 +98,14 @@ func (w *workload) tenant(level int) *simTenant {
 func (w *workload) send(t *simTenant, n int, duration time.Duration) {
 	for range n {
 		w.publish(t.subject)
-		w.jobs[w.last] = simJob{t, w.elapsed(), duration}
+		w.jobs[w.last] = simJob{tenant: t, arrival: w.elapsed(), duration: duration}
 	}
+}
+
+// sendFailing publishes a job that fails after the given time, and is not retried.
+func (w *workload) sendFailing(t *simTenant, duration time.Duration) {
+	w.publish(t.subject)
+	w.jobs[w.last] = simJob{tenant: t, arrival: w.elapsed(), duration: duration, fails: true}
 }
 
 // flood gives a tenant a backlog that never ends, from the given time on.
@@ -143,6 +158,7 @@ func (w *workload) imports(backlogs, quiet int, mean time.Duration) {
 // outcome describes the measured period of a workload.
 type outcome struct {
 	median, p99 time.Duration // of the quiet tenants' waits
+	prompt      float64       // the percentage of the quiet tenants' jobs that started within a second
 	busy        float64       // the percentage of the slots' time that was used
 	shares      []float64     // each tenant's percentage of the slots' time
 }
@@ -164,6 +180,8 @@ func (w *workload) run() (o outcome) {
 	}
 	if slices.Sort(w.waits); len(w.waits) > 0 {
 		o.median, o.p99 = w.waits[len(w.waits)/2], w.waits[len(w.waits)*99/100]
+		prompt, _ := slices.BinarySearch(w.waits, time.Second)
+		o.prompt = 100 * float64(prompt) / float64(len(w.waits))
 	}
 	for _, t := range w.tenants {
 		share := 100 * float64(t.worked) / float64(time.Duration(w.slots)*(w.until-w.from))
@@ -191,7 +209,7 @@ func (w *workload) startOne() bool {
 	w.running++
 	w.after(j.duration, func() {
 		w.running--
-		w.ack(got)
+		w.end(got[0], Settlement{Result: Ack, Failed: j.fails})
 	})
 	return true
 }
@@ -249,11 +267,11 @@ func TestBesideSlowJobsAQuietTenantHardlyWaits(t *testing.T) {
 				w := newWorkload(t, def, row.slots, 1)
 				row.load(w)
 				o := w.run()
-				t.Logf("spare_slots %t: median %v, p99 %v, %.0f %% busy", def.FairShare.SpareSlots, o.median, o.p99, o.busy)
+				t.Logf("spare_slots %t, slow_start %t: median %v, p99 %v, %.0f %% busy", def.FairShare.SpareSlots, def.FairShare.SlowStart, o.median, o.p99, o.busy)
 				return o.median < row.median && o.p99 < row.p99
 			}
-			def := initQueue(t)
-			if !meets(def) {
+			def := spareOnlyQueue(t)
+			if !meets(initQueue(t)) || !meets(def) {
 				t.Errorf("want a median under %v, and a p99 under %v", row.median, row.p99)
 			}
 			if def.FairShare.SpareSlots = false; meets(def) {
@@ -287,7 +305,7 @@ func TestSpareSlotsCostLittle(t *testing.T) {
 			if row.slots > 20 {
 				longtest.Only(t)
 			}
-			w := newWorkload(t, initQueue(t), row.slots, 1)
+			w := newWorkload(t, spareOnlyQueue(t), row.slots, 1)
 			row.load(w)
 			o := w.run()
 			if t.Logf("%.1f %% busy", o.busy); o.busy < row.busy {
@@ -332,15 +350,16 @@ func TestSpareSlotsChangeNobodysShare(t *testing.T) {
 		}, 85, 95},
 	} {
 		t.Run(row.name, func(t *testing.T) {
-			def := initQueue(t)
-			def.FairShare.By, def.FairShare.Weights = row.by, map[string]config.Weight{"t0": row.weight}
-			w := newWorkload(t, def, 20, 1)
-			w.flood(w.tenant(1), slow, 0)
-			row.others(w)
-			w.trickle(5, 10*time.Second, 100*time.Millisecond)
-			w.from, w.until = 30*time.Second, 300*time.Second
-			if got := w.run().shares[0]; got < row.least || got > row.most {
-				t.Errorf("the tenant got %.1f %% of the slots' time, want %v to %v", got, row.least, row.most)
+			for _, def := range []config.Queue{spareOnlyQueue(t), initQueue(t)} {
+				def.FairShare.By, def.FairShare.Weights = row.by, map[string]config.Weight{"t0": row.weight}
+				w := newWorkload(t, def, 20, 1)
+				w.flood(w.tenant(1), slow, 0)
+				row.others(w)
+				w.trickle(5, 10*time.Second, 100*time.Millisecond)
+				w.from, w.until = 30*time.Second, 300*time.Second
+				if got := w.run().shares[0]; got < row.least || got > row.most {
+					t.Errorf("slow_start %t: the tenant got %.1f %% of the slots' time, want %v to %v", def.FairShare.SlowStart, got, row.least, row.most)
+				}
 			}
 		})
 	}

@@ -19,18 +19,26 @@ func (q *Queue) suggestion() string {
 		return ""
 	}
 	if q.spare.on && !q.spare.fleet.IsKnown() && q.spare.rule.IsShared(q.at) {
-		return fmt.Sprintf("queue %s: fair_share.spare_slots has no effect, because the number of slots is unknown. "+
-			"Either an agent runs an older version, or a worker pulls without a session and the header Fairlead-Slots", q.def.Name)
+		also := ""
+		if q.def.StartsSlowly() {
+			also = ", and neither has slow_start"
+		}
+		return fmt.Sprintf("queue %s: fair_share.spare_slots has no effect%s, because the number of slots is unknown. "+
+			"Either an agent runs an older version, or a worker pulls without a session and the header Fairlead-Slots", q.def.Name, also)
 	}
 	return cmp.Or(q.suggestSharingByTime(), q.suggestFreeingSlots())
 }
 
 // slotRemedies names the settings that help against a tenant whose slow jobs hold the slots.
 func (q *Queue) slotRemedies() string {
-	if q.spare.on {
-		return "set a timeout, or limit the tenant with a plan's in_flight"
+	const others = "a timeout, or limit the tenant with a plan's in_flight"
+	switch {
+	case q.def.StartsSlowly():
+		return "set " + others
+	case q.spare.on:
+		return "set fair_share: {slow_start: true} or " + others
 	}
-	return "set fair_share: {spare_slots: true} or a timeout, or limit the tenant with a plan's in_flight"
+	return "set fair_share: {spare_slots: true, slow_start: true} or " + others
 }
 
 // A tenant holds the slots if three quarters of the running jobs are its own, and have run for stuckAfter.

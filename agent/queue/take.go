@@ -223,7 +223,7 @@ func (q *Queue) start(s *share, m *Message, to *Taker) Taken {
 	return got
 }
 
-// Tight reports whether a waiting job might be held back by an in-flight limit, spare slots, crash isolation or a lock. If
+// Tight reports whether a waiting job might be held back by an in-flight limit, kept slots, crash isolation or a lock. If
 // so, the end of a running job might allow another job to start.
 func (q *Queue) Tight() bool {
 	set := q.queueHolds(q.def.Levels - 1)

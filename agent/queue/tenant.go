@@ -21,7 +21,7 @@ type tenant struct {
 
 	nextStart   journal.Instant // no job starts before this time; see accounts.updateNextStart
 	timerAt     journal.Instant // when its earliest timer fires
-	timerLevel  int             // the highest level whose heap has that timer
+	timerLevel  int32           // the highest level whose heap has that timer
 	quarantined bool            // its jobs run alone, one at a time in each level
 	capped      bool            // it is at maxInFlight; see updateCapped
 	dirty       bool            // it is listed in tenantTotals.dirty

@@ -11,7 +11,7 @@ listen:
 queues:
   - name: orders              # the app's CAPSULE in compose.yaml
     priority_levels: [high, medium, low]
-    fair_share: {by: time, spare_slots: true, storage: true}
+    fair_share: {by: time, spare_slots: true, slow_start: true, storage: true}
     history: 24h
     retry: {max_attempts: 12, backoff: [5s, 15s, 1m, 5m, 15m, 30m, 1h, 2h, 4h, 8h]}
     unknown_kind_grace: 15m

@@ -10,15 +10,23 @@ import (
 	"github.com/fairlead/fairlead/integration/internal/harness"
 )
 
-// hangingFleet runs the queue from init on several agents. The jobs of the tenant "busy" hang until their worker stops.
+// hangingFleet runs one configuration on several agents. The jobs of the tenant "busy" hang until their worker stops.
 type hangingFleet struct {
 	*sharedQueue
+	server  *harness.NATSServer
 	workers harness.HangingWorkers
 }
 
+// startHangingFleet starts agents with the queue from init, but without the slow start.
 func startHangingFleet(t *testing.T, agents int) *hangingFleet {
+	return startHangingFleetWith(t, agents, starterQueue(t, "slow_start: true, ", ""))
+}
+
+func startHangingFleetWith(t *testing.T, agents int, yaml string) *hangingFleet {
+	server := harness.StartNATS(t)
 	return &hangingFleet{
-		sharedQueue: startShared(t, harness.StartNATS(t).URL, agents, starterQueue(t)),
+		sharedQueue: startShared(t, server.URL, agents, yaml),
+		server:      server,
 		workers:     harness.HangingWorkers{QuietTime: 100 * time.Millisecond, StopTime: time.Second},
 	}
 }

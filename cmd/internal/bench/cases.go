@@ -42,7 +42,7 @@ type Case struct {
 
 const (
 	byTime         = "{by: time}"
-	spareByTime    = "{by: time, spare_slots: true}"
+	spareByTime    = "{by: time, spare_slots: true, slow_start: true}"
 	atomicCase     = "Publish/atomic"
 	baselineSuffix = "/baseline"
 )

@@ -38,20 +38,22 @@ The WAIT columns show how long the jobs of small tenants waited to start. A tena
 if its jobs need less worker time in total than the average tenant's jobs. The columns ignore large
 tenants, whose many jobs would otherwise dominate the figures.`,
 		Example: `  fairlead replay jobs.csv
-  fairlead replay jobs.csv --slots 64 --load 120 --spare-slots
+  fairlead replay jobs.csv --slots 64 --load 120 --slow-start
   fairlead replay export.csv --tenant shop --duration took --duration-unit ms`,
 		Args: cobra.ExactArgs(1),
 	}
 	slots := addNumberFlag(command, "slots", 16, 100_000, "how many jobs run at once")
 	load := addNumberFlag(command, "load", 90, 1000, "how busy the simulated workers are, in percent; the arrival times are scaled to produce this load")
-	spareSlots := command.Flags().Bool("spare-slots", false, "add the row spare: sharing by time with fair_share.spare_slots, as fairlead init sets it")
+	spareSlots := command.Flags().Bool("spare-slots", false, "add the row spare: sharing by time with fair_share.spare_slots")
+	slowStart := command.Flags().Bool("slow-start", false, "add the rows spare and slow; slow has fair_share.slow_start too, as fairlead init sets it")
 	format := addFormatFlags(command)
 	command.RunE = func(_ *cobra.Command, args []string) error {
 		f, err := format()
 		if err != nil {
 			return err
 		}
-		if err := a.replay(args[0], f, replay.Options{Slots: *slots, Load: float64(*load) / 100}, *spareSlots); err != nil {
+		extra := config.FairShare{SpareSlots: *spareSlots || *slowStart, SlowStart: *slowStart}
+		if err := a.replay(args[0], f, replay.Options{Slots: *slots, Load: float64(*load) / 100}, extra); err != nil {
 			return usageError(err)
 		}
 		return nil
@@ -98,8 +100,8 @@ func setUnit(unit *time.Duration) func(string) error {
 }
 
 // replay reads the trace at path, simulates it in arrival order and with both kinds of fair share, and prints a table
-// of the results. If spareSlots is true, the table also has a row for that setting.
-func (a *app) replay(path string, f replay.Format, o replay.Options, spareSlots bool) error {
+// of the results. The table also has a row for spare slots and for the slow start, if extra sets them.
+func (a *app) replay(path string, f replay.Format, o replay.Options, extra config.FairShare) error {
 	// The trace takes most of the heap and has no pointers. Frequent garbage collection is therefore cheap, and halves
 	// the memory use.
 	defer debug.SetGCPercent(debug.SetGCPercent(20))
@@ -124,8 +126,9 @@ func (a *app) replay(path string, f replay.Format, o replay.Options, spareSlots 
 		{"turns", config.FairShare{Enabled: true}},
 		{"time", config.FairShare{Enabled: true, By: config.ShareByTime}},
 		{"spare", config.FairShare{Enabled: true, By: config.ShareByTime, SpareSlots: true}},
+		{"slow", config.FairShare{Enabled: true, By: config.ShareByTime, SpareSlots: true, SlowStart: true}},
 	} {
-		if mode.share.SpareSlots && !spareSlots {
+		if mode.share.SpareSlots && !extra.SpareSlots || mode.share.SlowStart && !extra.SlowStart {
 			continue
 		}
 		o.Share = mode.share

@@ -29,3 +29,24 @@ func TestReplayReadsAnExportByItsFlags(t *testing.T) {
 		}
 	}
 }
+
+func TestReplaySimulatesTheSettingsThatKeepSlots(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "jobs.csv")
+	if err := os.WriteFile(file, []byte("arrival,tenant,duration\n0,a,1\n"+strings.Repeat("10,b,100\n", 8)+"11,c,200\n12,a,1\n1000,a,1\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for flag, want := range map[string]string{"--load=90": "arrival turns time", "--spare-slots": "arrival turns time spare", "--slow-start": "arrival turns time spare slow"} {
+		s := newShell(t, nil)
+		s.run("replay", file, "--slots", "8", flag)
+		var rows []string
+		for _, line := range strings.Split(strings.TrimSpace(s.out.String()), "\n")[2:] {
+			rows = append(rows, strings.Fields(line)[0])
+			if waits := !strings.HasSuffix(line, " 0.00 s"); waits == strings.HasPrefix(line, "slow") {
+				t.Errorf("%s: a small tenant should wait in every row but slow: %s", flag, line)
+			}
+		}
+		if got := strings.Join(rows, " "); got != want {
+			t.Errorf("%s: got the rows %q, want %q", flag, got, want)
+		}
+	}
+}

@@ -9,7 +9,7 @@ nats:
 queues:
   - name: default
     # Tenants share the workers' time. One tenant can neither hold every slot, nor fill the queue's storage.
-    fair_share: {by: time, spare_slots: true, storage: true}
+    fair_share: {by: time, spare_slots: true, slow_start: true, storage: true}
     priority_levels: [high, medium, low]   # a job without a priority is medium
     history: 24h                     # keep ended jobs and their results, for lookups
     retry: {max_attempts: 12, backoff: [5s, 15s, 1m, 5m, 15m, 30m, 1h, 2h, 4h, 8h]}   # retries last about a day

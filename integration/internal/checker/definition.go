@@ -123,6 +123,9 @@ func (d definition) fitsWithoutEviction() int {
 // storage.
 func (d definition) keepsSpareSlots() bool { return d.sharesStorage }
 
+// startsSlowly reports whether the queue sets fair_share.slow_start. Those without a history stand for a file of 0.9.0.
+func (d definition) startsSlowly() bool { return d.keepsSpareSlots() && d.history }
+
 // isBounded reports whether the queue has a size limit, and can therefore be full.
 func (d definition) isBounded() bool { return d.maxMessages+d.maxPerKey+d.maxBytes > 0 }
 
@@ -151,8 +154,8 @@ func (d definition) String() string {
 		}
 	}
 	add(&fields, d.fair && !d.sharesStorage, "fair_share: true")
-	add(&fields, d.sharesStorage && d.levels == 1, "fair_share: {storage: true, spare_slots: true}")
-	add(&fields, d.sharesStorage && d.levels > 1, "fair_share: {storage: true, spare_slots: true, by: time}")
+	add(&fields, d.sharesStorage && d.levels == 1, "fair_share: {storage: true, spare_slots: true, slow_start: %t}", d.startsSlowly())
+	add(&fields, d.sharesStorage && d.levels > 1, "fair_share: {storage: true, spare_slots: true, slow_start: %t, by: time}", d.startsSlowly())
 	add(&fields, d.ordered, "ordered_keys: true")
 	add(&fields, d.subscribes, `subscribe: [%s, "%s.>"]`, sharedTopic, d.name)
 	add(&fields, d.history, "history: 24h")

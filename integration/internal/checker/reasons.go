@@ -60,7 +60,9 @@ func describeUnexplained(j api.Job, ofTenant []api.HeldBack, status api.QueueSta
 	}
 	queueAgrees := slices.ContainsFunc(status.HeldBack, func(h api.HeldBack) bool { return tenantNames(h.Because) })
 	// More workers would start the jobs that leave slots free, so those count as runnable.
-	keepsSlots := slices.ContainsFunc(status.HeldBack, func(h api.HeldBack) bool { return h.Because == api.HeldBySpareSlots })
+	keepsSlots := slices.ContainsFunc(status.HeldBack, func(h api.HeldBack) bool {
+		return h.Because == api.HeldBySpareSlots || h.Because == api.HeldBySlowStart
+	})
 	switch {
 	case j.State != api.JobWaiting:
 		return ""

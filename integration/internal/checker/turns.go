@@ -18,6 +18,7 @@ import (
 const (
 	promiseTurn      = "a due job that nothing holds starts within a bounded number of turns"
 	promiseSpareSlot = "a tenant whose jobs hang leaves a slot free"
+	promiseSlowStart = "a tenant whose jobs hang gets half of the slots"
 
 	// busyBacklog is how many jobs the busy tenant keeps waiting. Even in order of arrival, only those can go first.
 	busyBacklog = 2
@@ -80,8 +81,8 @@ func (s *pipelineRun) countTurns() {
 
 func isStarving(j api.Job) bool { return j.State == api.JobWaiting && j.HeldBack == nil }
 
-// hang lets the busy tenant's jobs hang on a worker that declares its slots. It checks that one slot stays free, and
-// that the jobs which wait say why.
+// hang lets the busy tenant's jobs hang on a worker that declares its slots. It checks that one slot stays free, or
+// half of them with the slow start, and that the jobs which wait say why.
 func (s *pipelineRun) hang() {
 	if !s.queue.keepsSpareSlots() || s.queue.isBounded() {
 		return
@@ -93,8 +94,13 @@ func (s *pipelineRun) hang() {
 	if !ok {
 		return
 	}
+	// The busy tenant's earlier jobs may have earned it trust, so the slow start is tried on a new tenant.
+	key := "busy"
+	if s.queue.startsSlowly() {
+		key = "newcomer"
+	}
 	for range hangingSlots + 1 {
-		s.publishAs("busy")
+		s.publishAs(key)
 	}
 	var hanging []api.Delivery
 	offerWorker := func() {
@@ -107,9 +113,13 @@ func (s *pipelineRun) hang() {
 		}
 	}
 	offerWorker()
-	if len(hanging) == hangingSlots && !slices.ContainsFunc(hanging, func(d api.Delivery) bool { return d.Key != "busy" }) {
+	own := len(slices.DeleteFunc(slices.Clone(hanging), func(d api.Delivery) bool { return d.Key != key }))
+	switch {
+	case own == hangingSlots:
 		s.addFinding(finding{promise: promiseSpareSlot, text: fmt.Sprintf("one tenant holds all %d slots", hangingSlots)})
-	} else if len(hanging) < hangingSlots {
+	case own > hangingSlots/2 && s.queue.startsSlowly():
+		s.addFinding(finding{promise: promiseSlowStart, text: fmt.Sprintf("a new tenant holds %d of %d slots", own, hangingSlots)})
+	case len(hanging) < hangingSlots:
 		s.explainWaits(0, offerWorker)
 	}
 	for _, d := range hanging {

@@ -1,8 +1,10 @@
 package harness
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -11,8 +13,9 @@ import (
 	"github.com/fairlead/fairlead/client"
 )
 
-// HangingWorkers counts the jobs of Go workers in which those of the tenant "busy" hang until their worker stops.
+// HangingWorkers counts the jobs of Go workers in which those of tenants named "busy…" hang until their worker stops.
 type HangingWorkers struct {
+	Capsule   string        // the default is "q"
 	QuietTime time.Duration // how long another tenant's job takes
 	StopTime  time.Duration // how long a hanging job lasts after its worker has stopped pulling
 
@@ -20,11 +23,11 @@ type HangingWorkers struct {
 	QuietRuns atomic.Int64 // the finished jobs of other tenants
 }
 
-// Start starts a worker for the queue "q" at an agent. The returned function stops it, and waits for that.
+// Start starts a worker at an agent. The returned function stops it, and waits for that.
 func (w *HangingWorkers) Start(t *testing.T, a *Agent, slots int) (stop func()) {
 	ctx, cancel := context.WithCancel(t.Context())
 	handler := func(_ context.Context, m *client.Message) error {
-		if m.Key != "busy" {
+		if !strings.HasPrefix(m.Key, "busy") {
 			time.Sleep(w.QuietTime)
 			w.QuietRuns.Add(1)
 			return nil
@@ -37,7 +40,7 @@ func (w *HangingWorkers) Start(t *testing.T, a *Agent, slots int) (stop func()) 
 	}
 	var worker sync.WaitGroup
 	worker.Go(func() {
-		_ = ClientOf(a.Socket).Work(ctx, "q", slots, handler, client.Logger(slog.New(slog.DiscardHandler))) // it ends with ctx
+		_ = ClientOf(a.Socket).Work(ctx, cmp.Or(w.Capsule, "q"), slots, handler, client.Logger(slog.New(slog.DiscardHandler))) // it ends with ctx
 	})
 	stop = func() { cancel(); worker.Wait() }
 	t.Cleanup(stop)

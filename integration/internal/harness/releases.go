@@ -10,19 +10,20 @@ import (
 
 // These are the commits of earlier releases, whose programs and stored data must keep working.
 const (
-	BeforeJournal = "65bc27f"
-	JournalV1     = "e89be54"
-	WithJobTable  = "7565c45"
-	WithErasures  = "faf87287"
-	WithEvents    = "355ce08d"
-	WithSteps     = "85292a10"
-	WithSignals   = "9e4a1be9"
-	WithFollowUps = "340faac2"
+	BeforeJournal  = "65bc27f"
+	JournalV1      = "e89be54"
+	WithJobTable   = "7565c45"
+	WithErasures   = "faf87287"
+	WithEvents     = "355ce08d"
+	WithSteps      = "85292a10"
+	WithSignals    = "9e4a1be9"
+	WithFollowUps  = "340faac2"
+	WithSpareSlots = "a62ddd4f"
 )
 
 // JournalReleases lists the releases that can share a queue with the code under test. They are the commits in
 // .ci/releases.
-var JournalReleases = []string{JournalV1, WithJobTable, WithErasures, WithEvents, WithSteps, WithSignals, WithFollowUps}
+var JournalReleases = []string{JournalV1, WithJobTable, WithErasures, WithEvents, WithSteps, WithSignals, WithFollowUps, WithSpareSlots}
 
 // ReleaseTree returns a folder with the source of an earlier commit and its agent, named fairlead.
 // A checkout without that commit skips the test, except in CI. Building a release makes any test a long one.

@@ -66,6 +66,7 @@ const (
 	QueueBudget
 	JournalFull
 	Headroom
+	SlowStart
 	SpareSlots
 	Delay
 	Backoff
@@ -114,6 +115,7 @@ var table = [count]Row{
 	QueueBudget:    {Name: api.HeldByCostRate, Scope: OfQueue, Exempt: FromBudgets},
 	JournalFull:    {Name: api.HeldByStorage, Scope: OfQueue, Exempt: FromStorage, OpenEnded: true},
 	Headroom:       {Name: api.HeldByHeadroom, Scope: OfQueue, Exempt: FromAll, CountsSlots: true},
+	SlowStart:      {Name: api.HeldBySlowStart, Scope: OfTenant, Exempt: FromAll, CountsSlots: true},
 	SpareSlots:     {Name: api.HeldBySpareSlots, Scope: OfTenant, Exempt: FromAll, CountsSlots: true},
 	Delay:          {Name: string(api.JobDelayed), Scope: OfJob, Exempt: FromAll},
 	Backoff:        {Name: string(api.JobRetrying), Scope: OfJob, Exempt: FromAll, Wakes: true},
@@ -141,6 +143,9 @@ type Set uint32
 
 // Every has all reasons.
 const Every Set = 1<<count - 1
+
+// KeepingSlots has the reasons that keep slots for other tenants. More workers would start a job that only these hold.
+const KeepingSlots Set = 1<<SlowStart | 1<<SpareSlots
 
 // CountingSlots has the reasons whose row has CountsSlots, and Pauses has those that an operator sets.
 var (

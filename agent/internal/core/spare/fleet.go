@@ -16,11 +16,27 @@ type Report struct {
 	Unknown bool `json:"unknown,omitempty"`
 	// Standby is true if further workers take an occasional job. Their slots are not counted.
 	Standby bool `json:"standby,omitempty"`
+	// Others describes the jobs of other queues that the same workers run. Agents up to 0.9.0 do not send it.
+	Others OtherQueues `json:"others,omitzero"`
+}
+
+// OtherQueues counts the slots that the jobs of other queues hold. Each count is a part of the one before it.
+type OtherQueues struct {
+	Running int `json:"n,omitempty"`
+	// Counted are those that Report.Slots includes, because their queue would take any slot that is left to it.
+	Counted int `json:"counted,omitempty"`
+	// Doubtful are those that may never come free.
+	Doubtful int `json:"doubtful,omitempty"`
+}
+
+// plus adds o if sign is 1, and subtracts it if sign is -1.
+func (q OtherQueues) plus(o OtherQueues, sign int) OtherQueues {
+	return OtherQueues{q.Running + sign*o.Running, q.Counted + sign*o.Counted, q.Doubtful + sign*o.Doubtful}
 }
 
 // Add returns the sum of two reports.
 func (r Report) Add(o Report) Report {
-	return Report{r.Slots + o.Slots, r.Unknown || o.Unknown, r.Standby || o.Standby}
+	return Report{r.Slots + o.Slots, r.Unknown || o.Unknown, r.Standby || o.Standby, r.Others.plus(o.Others, 1)}
 }
 
 // Fleet counts the free slots of all agents. It counts them for each agent, so the jobs of an agent that drains or has
@@ -28,6 +44,7 @@ func (r Report) Add(o Report) Report {
 type Fleet struct {
 	agents        map[string]*agent // by incarnation id
 	free, unknown int               // sums over the agents
+	others        OtherQueues       // also a sum
 }
 
 type agent struct {
@@ -39,6 +56,7 @@ type agent struct {
 // count adds the agent to the fleet's sums if sign is 1, and subtracts it if sign is -1.
 func (f *Fleet) count(a *agent, sign int) {
 	f.free += sign * max(a.Slots-a.running, 0)
+	f.others = f.others.plus(a.Others, sign)
 	if a.Unknown {
 		f.unknown += sign
 	}
@@ -78,6 +96,9 @@ func (f *Fleet) Expire(now journal.Instant) {
 
 // Free returns the number of slots in which a job could start now. It is a lower bound unless the size is known.
 func (f *Fleet) Free() int { return f.free }
+
+// Others returns how many of the workers' slots the jobs of other queues hold.
+func (f *Fleet) Others() OtherQueues { return f.others }
 
 // IsKnown reports whether every agent that has reported knows its slots.
 func (f *Fleet) IsKnown() bool { return f.unknown == 0 }

@@ -32,9 +32,11 @@ type Tenant struct {
 	backlogSince journal.Instant // since when it has had waiting jobs; 0 if it has none
 	quietSlots   int32           // its part of Rule.quietSlots
 	earned       int32           // the starts that its quick jobs have earned
+	slowJobs     int32           // its running jobs that were slow at the last sample; 0 unless it runs few or more
+	doubtful     int32           // its part of Rule.doubtful
 	quick        bool            // see IsQuick
 	competes     bool            // it counts in Rule.competing
-	runsSlowJob  bool            // as of the last sample
+	trusted      bool            // its last slow job has succeeded
 }
 
 // NoteStart records that one of the tenant's jobs has started.
@@ -51,8 +53,11 @@ func (t *Tenant) NoteEnd(started, now journal.Instant, slots int) {
 	}
 }
 
-// SetRunsSlowJob records whether one of the tenant's running jobs has become slow.
-func (t *Tenant) SetRunsSlowJob(slow bool) { t.runsSlowJob = slow }
+// CountSlowJob records that one more of the tenant's running jobs is slow.
+func (t *Tenant) CountSlowJob() { t.slowJobs++ }
+
+// ResetSlowJobs sets the count of the tenant's slow jobs to zero.
+func (t *Tenant) ResetSlowJobs() { t.slowJobs = 0 }
 
 // IsQuick reports whether the tenant's quick jobs let it take a kept slot, as of the last [Rule.Update].
 func (t *Tenant) IsQuick() bool { return t.quick }
@@ -65,9 +70,12 @@ type Activity struct {
 
 // Rule is what the rule remembers of one queue. The zero value has no history.
 type Rule struct {
+	SlowStart bool // the slow start applies too; change it only while there are no tenants
+
 	usual      float64
 	quietSlots int // the slots that quiet tenants hold now
 	competing  int // the tenants that are not quiet, and would take a kept slot
+	doubtful   int // the running jobs that may never end
 
 	lastKey         string          // the tenant that was seen last
 	lastAt, otherAt journal.Instant // when it was seen, and when any other tenant was
@@ -122,7 +130,11 @@ func (r *Rule) Update(now journal.Instant, t *Tenant, a Activity, slots int) {
 		r.competing--
 	}
 	// Without the second condition, a backlog of quick and hanging jobs would fill every slot with the hanging ones.
-	t.quick = t.earned > 0 && (!t.runsSlowJob || a.Running < slots-r.reserved(slots))
+	t.quick = t.earned > 0 && (t.slowJobs == 0 || a.Running < slots-r.reserved(slots))
+	if r.SlowStart {
+		t.quick = t.quick && slots < minSlotsKeptFromQuickJobs
+		r.updateDoubtful(t, a)
+	}
 	t.competes = !isQuiet && a.CanStart && (a.Running < few || t.IsQuick())
 	if t.competes {
 		r.competing++
@@ -130,7 +142,7 @@ func (r *Rule) Update(now journal.Instant, t *Tenant, a Activity, slots int) {
 }
 
 // ForgetTenants must be called when all tenants are deleted at once. The history stays.
-func (r *Rule) ForgetTenants() { r.quietSlots, r.competing = 0, 0 }
+func (r *Rule) ForgetTenants() { r.quietSlots, r.competing, r.doubtful = 0, 0, 0 }
 
 // Sample adds the quiet tenants' present slots to the average, once for each of n intervals.
 func (r *Rule) Sample(n int) {
@@ -156,6 +168,9 @@ type Request struct {
 	Key         string
 	Running     int // the tenant's running jobs at the job's level and above
 	Slots, Free int // the fleet's size, and the free slots that the job's level may use
+	// Usable is the fleet's size without the slots that the job's level may not use, and without those that doubtful jobs
+	// of other queues hold.
+	Usable int
 	// Lasting counts the running jobs of this tenant, and of the others that run more than few and are not quick.
 	Lasting int
 	// Crowded is true if more tenants wait than there are slots. They are a backlog then, although each may be quiet.
