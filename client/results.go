@@ -26,6 +26,9 @@ func (w *worker) finishJob(j *job) {
 	j.cancel(nil)
 	j.running = false
 	w.running--
+	if j.session == w.session {
+		w.runningInSession--
+	}
 	if j.timeoutTimer != nil {
 		j.timeoutTimer.Stop()
 		delete(w.abandoned, j)

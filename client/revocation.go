@@ -96,7 +96,7 @@ func (w *worker) abandon(j *job) {
 // least minOutage, the timer revokes all running jobs. The worker must do this itself, because no agent is there to
 // send the revocations.
 func (w *worker) handleSessionEnd() {
-	w.session = nil
+	w.session, w.runningInSession = nil, 0
 	if w.running == 0 {
 		return
 	}

@@ -18,6 +18,9 @@ import (
 const (
 	pullWait           = 30 * time.Second
 	extensionsPerLease = 3
+	// briefPullWait replaces pullWait while the worker declares fewer slots than its concurrency. Only a new pull can
+	// declare a slot again.
+	briefPullWait = time.Second
 	// Each pull asks for at most 1/pullShares of the worker's concurrency, so that several pulls overlap and hide the
 	// round trip to a distant leader. That limit starts between minPull and maxPull. A smaller pull would cost more
 	// than its jobs, and maxPull jobs of 1 MiB still fit into MaxAnswer.
@@ -43,6 +46,7 @@ type job struct {
 	ctx          context.Context // the handler's context
 	cancel       context.CancelCauseFunc
 	running      bool        // the handler has not returned yet
+	session      *Session    // the session that pulled it
 	revoked      string      // why the job was revoked; "" if it was not
 	ignoreAck    bool        // the result becomes a nack: the handler was stopped, maybe without the agent's knowledge
 	extendedAt   time.Time   // when the lease was granted or last extended
@@ -84,6 +88,7 @@ type worker struct {
 	calls    sync.WaitGroup
 
 	session          *Session // nil while no session is open
+	runningInSession int      // the running handlers whose jobs that session has pulled
 	maxPerPull       int      // the most jobs that one pull requests
 	held             map[string]*job
 	running          int       // the number of running handlers
@@ -220,15 +225,17 @@ func (w *worker) step(pulls, ctx context.Context, now time.Time) time.Duration {
 // pull starts a request for n jobs, which also carries the pending results. When the response arrives, the event loop
 // starts the handlers.
 func (w *worker) pull(ctx context.Context, n int) {
-	jobs, session := w.takePending(), w.session
+	jobs, session, slots := w.takePending(), w.session, w.slots()
 	w.pullsInFlight++
 	w.requested += n
-	r := PullRequest{Capsule: w.capsule, Max: n, Lease: w.lease, Session: session.ID, Slots: min(w.concurrency, api.MaxSlots), Settle: settlementsOf(jobs)}
+	r := PullRequest{Capsule: w.capsule, Max: n, Lease: w.lease, Session: session.ID, Slots: min(slots, api.MaxSlots), Settle: settlementsOf(jobs)}
 	idle := w.untilEmpty && len(w.held) == len(w.abandoned) // no held job can return to the queue, and no other pull is in flight
 	switch {
 	case idle: // without a wait, the agent responds only once it knows whether jobs are waiting
 	case w.untilEmpty:
 		r.Wait = idleWait
+	case slots < w.concurrency:
+		r.Wait = briefPullWait
 	default:
 		r.Wait = pullWait
 	}
@@ -240,8 +247,8 @@ func (w *worker) pull(ctx context.Context, n int) {
 			if err == nil {
 				w.recordAgentResult(nil)
 				w.handleSettleResults(jobs, got.SettleFailed)
-				w.warnOfCapsuleLimit(got)
-				w.startHandlers(got.Deliveries)
+				w.warnOfCapsuleLimit(got, slots)
+				w.startHandlers(got.Deliveries, session)
 				switch {
 				case !idle || len(got.Deliveries) > 0:
 				case got.Draining:
@@ -273,10 +280,14 @@ func (w *worker) pull(ctx context.Context, n int) {
 	})
 }
 
+// slots returns how many jobs the open session can run at once. The agent knows nothing of the handlers that an earlier
+// session has started, so each of them takes a slot away. The result is at least 1 while a handler is free.
+func (w *worker) slots() int { return w.concurrency - (w.running - w.runningInSession) }
+
 // warnOfCapsuleLimit logs a warning, once, if the capsule's concurrency limit keeps some of this worker's handlers
-// idle.
-func (w *worker) warnOfCapsuleLimit(got *PullResult) {
-	if w.warnedOfLimit || got.Concurrency == 0 || !got.Limited && got.Concurrency >= w.concurrency {
+// idle. slots is what the pull has declared.
+func (w *worker) warnOfCapsuleLimit(got *PullResult, slots int) {
+	if w.warnedOfLimit || got.Concurrency == 0 || !got.Limited && got.Concurrency >= slots {
 		return
 	}
 	w.warnedOfLimit = true
@@ -285,7 +296,7 @@ func (w *worker) warnOfCapsuleLimit(got *PullResult) {
 }
 
 // startHandlers registers the deliveries of one pull response as running jobs, and starts their handlers.
-func (w *worker) startHandlers(ds []api.Delivery) {
+func (w *worker) startHandlers(ds []api.Delivery, session *Session) {
 	w.pullBackoff = 0
 	w.remaining -= len(ds)
 	if len(ds) == 0 {
@@ -293,6 +304,9 @@ func (w *worker) startHandlers(ds []api.Delivery) {
 	}
 	now := time.Now()
 	w.lastStart = now
+	if session == w.session {
+		w.runningInSession += len(ds)
+	}
 	w.extendPeriod = max(ds[0].Deadline.Sub(now)/extensionsPerLease, time.Millisecond)
 	if at := now.Add(w.extendPeriod); len(w.held) == 0 || at.Before(w.extendAt) {
 		w.extendAt = at
@@ -300,7 +314,7 @@ func (w *worker) startHandlers(ds []api.Delivery) {
 	b := &batch{waiting: make(chan *job, len(ds))}
 	for i := range ds {
 		ctx, cancel := context.WithCancelCause(w.handlerCtx)
-		j := &job{Delivery: &ds[i], ctx: ctx, cancel: cancel, running: true, extendedAt: now}
+		j := &job{Delivery: &ds[i], ctx: ctx, cancel: cancel, running: true, session: session, extendedAt: now}
 		j.report.worker = w
 		w.watchTimeout(j)
 		w.held[j.Token] = j

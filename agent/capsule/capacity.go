@@ -22,11 +22,20 @@ type capacity struct {
 
 // declaration records how many jobs a live session has said that it can run at once.
 type declaration struct {
-	slots   int
-	worker  *inflight.Worker
-	pulls   int         // how many pulls of the session are open
-	askedAt time.Time   // when the last one ended, if it found no job
-	unwatch func() bool // cancels the callback for the session's end
+	slots    int
+	worker   *inflight.Worker
+	handlers interface{ Overdue() int } // see Request.Handlers
+	pulls    int                        // how many pulls of the session are open
+	askedAt  time.Time                  // when the last one ended, if it found no job
+	unwatch  func() bool                // cancels the callback for the session's end
+}
+
+// overdue returns how many of the declared slots are held by handlers whose jobs the leader no longer counts.
+func (d *declaration) overdue() int {
+	if d.handlers == nil {
+		return 0
+	}
+	return min(d.handlers.Overdue(), d.slots)
 }
 
 func (k *capacity) concurrency() int {
@@ -46,7 +55,7 @@ func (c *Capsule) declare(r *Request) *declaration {
 		return nil
 	}
 	if d == nil {
-		d = &declaration{worker: r.Worker}
+		d = &declaration{worker: r.Worker, handlers: r.Handlers}
 		d.unwatch = context.AfterFunc(session, func() { c.update(func(time.Time) { c.undeclare(session) }) })
 		if k.sessions == nil {
 			k.sessions = map[context.Context]*declaration{}

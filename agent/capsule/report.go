@@ -58,7 +58,7 @@ func (c *Capsule) standsBy(s *source) bool { return s.standby || c.takesOneJob(s
 // workerSlots returns how many jobs of all queues the workers can run at once. known is false while a worker has not
 // declared its slots.
 func (c *Capsule) workerSlots(now time.Time) (slots int, known bool) {
-	k, unsettled, running := &c.capacity, c.unsettled(), 0
+	k, unsettled, running, overdue := &c.capacity, c.unsettled(), 0, 0
 	for session, d := range k.sessions { // order does not matter: these are sums
 		if session.Err() != nil { // its jobs may be reported as lost before it is removed
 			continue
@@ -66,9 +66,18 @@ func (c *Capsule) workerSlots(now time.Time) (slots int, known bool) {
 		jobs := min(d.worker.Unsettled(), d.slots, unsettled) // the worker's count includes its process's other sessions
 		if running += jobs; d.pulls > 0 || now.Sub(d.askedAt) < askingFor {
 			slots += d.slots
+			overdue += d.overdue()
 		} else {
 			slots += jobs
 		}
+	}
+	if overdue > 0 {
+		// A worker need not report the end of such a handler. So the slots that it uses or asks for count in any case.
+		proven := unsettled
+		for _, p := range c.pulls {
+			proven += p.max - len(p.messages)
+		}
+		slots = max(slots-overdue, min(proven, slots))
 	}
 	if now.Sub(k.undeclaredAt) > demandTimeout && unsettled <= running {
 		k.undeclaredAt = time.Time{}

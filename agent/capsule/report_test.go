@@ -13,12 +13,15 @@ import (
 
 // slotSession is a worker's session that declares its slots, unless it has 0.
 type slotSession struct {
-	r      *rig
-	ctx    context.Context
-	end    func()
-	worker inflight.Worker
-	slots  int
+	r       *rig
+	ctx     context.Context
+	end     func()
+	worker  inflight.Worker
+	slots   int
+	overdue int
 }
+
+func (s *slotSession) Overdue() int { return s.overdue }
 
 func (r *rig) slotSession(slots int) *slotSession {
 	s := &slotSession{r: r, slots: slots}
@@ -27,7 +30,7 @@ func (r *rig) slotSession(slots int) *slotSession {
 }
 
 func (s *slotSession) pull(most int) []*broker.Message {
-	got, err := s.r.Pull(s.ctx, Request{Max: most, Wait: 10 * time.Millisecond, Worker: &s.worker, Session: s.ctx, Slots: s.slots})
+	got, err := s.r.Pull(s.ctx, Request{Max: most, Wait: 10 * time.Millisecond, Worker: &s.worker, Session: s.ctx, Slots: s.slots, Handlers: s})
 	if err != nil {
 		s.r.t.Error(err)
 	}
@@ -66,6 +69,18 @@ func TestTheSlotsFollowTheSessions(t *testing.T) {
 		r.wantSlots("at the moment when a session ends", "a", spare.Report{Slots: 1})
 		r.Drain()
 		r.wantSlots("during a drain", "a", spare.Report{})
+	})
+}
+
+func TestOverdueHandlersTakeSlotsAwayUnlessTheWorkerAsksForThem(t *testing.T) {
+	runWithRig(t, 10, []string{"a"}, func(r *rig) {
+		s := r.slotSession(8)
+		r.publish("a", 1)
+		s.pull(8)
+		s.overdue = 3
+		s.wantSlotsDuringPull("beside three overdue handlers", 2, 5)
+		s.wantSlotsDuringPull("if one of them has ended without a result", 5, 6)
+		s.wantSlotsDuringPull("if the worker asks for more than it has declared", 20, 8)
 	})
 }
 

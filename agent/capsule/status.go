@@ -34,6 +34,8 @@ type Request struct {
 	// context in Session ends. That context identifies the session, so set it on every pull that has one.
 	Slots   int
 	Session context.Context
+	// Handlers, unless it is nil, says how many of the session's slots are held by handlers whose deliveries have ended.
+	Handlers interface{ Overdue() int }
 }
 
 // Status is a snapshot of a capsule's state.

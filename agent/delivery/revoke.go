@@ -61,6 +61,7 @@ func (e *entry) holdsConsumerLease() bool { return e.m.Tenure == nil || e.m.Tenu
 // lease). It also notifies the app.
 func (b *Book) revokeLocked(e *entry) pendingReturn {
 	b.notifyRevokedLocked(e, "lease_lost")
+	b.keepOverdueLocked(e)
 	e.written = false // the next lease holder counts the attempt
 	return b.markLostLocked(e, outcomeLeaseLost, Revoked, "the queue's lease was lost")
 }

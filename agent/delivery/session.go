@@ -30,6 +30,8 @@ type Session struct {
 	process *process
 	cancel  context.CancelFunc
 	slots   atomic.Int64 // see DeclareSlots
+	// overdueCount is the length of overdue. Capsules read it without Book.mu.
+	overdueCount atomic.Int64
 
 	// Guarded by Book.mu.
 	ended    bool

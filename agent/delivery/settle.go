@@ -126,6 +126,7 @@ func (b *Book) beginLocked(w waiter, s *Settlement, now instant) {
 	if !e.holdsConsumerLease() {
 		w.setLocked(api.StatusLeaseLost)
 		w.c.returns = append(w.c.returns, b.revokeLocked(e))
+		b.settleOverdueLocked(e.id, s.result)
 		return
 	}
 	if e.orphaned() { // the app knows the token, so it did receive the job

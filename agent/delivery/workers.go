@@ -2,7 +2,6 @@ package delivery
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 
 	"github.com/fairlead/fairlead/agent/api"
@@ -40,17 +39,32 @@ type runningJob struct {
 	revoked     string
 }
 
-// keepOverdueLocked keeps a cancelled job in its worker's list although its lease has expired. A worker cannot extend
-// such a job, so the expiry does not mean that the handler has stopped.
+// Overdue returns how many of the session's deliveries have ended without a result from the worker. Their handlers may
+// still be running, although the jobs no longer count as in flight. It takes no lock.
+func (s *Session) Overdue() int { return int(s.overdueCount.Load()) }
+
+// keepOverdueLocked remembers a delivery that ends while its session goes on. Losing a lease does not stop a handler, so
+// the handler counts as running until its result arrives.
+//
+// Only a cancelled job also stays in its worker's list, because some workers send no result for an expired one. Those
+// must not use up the room for the listed jobs.
 func (b *Book) keepOverdueLocked(e *entry) {
 	s := e.session
-	if e.revoked != api.RevokedCancelled || s.ended || len(s.overdue) >= api.MaxWorkerJobs {
+	if s == nil || s.ended || !e.written {
+		return
+	}
+	job, room := runningJob{}, int(s.slots.Load())
+	if e.revoked == api.RevokedCancelled {
+		job, room = runningJob{e.m, e.deliveredAt, e.revoked}, room+api.MaxWorkerJobs
+	}
+	if len(s.overdue) >= room {
 		return
 	}
 	if s.overdue == nil {
 		s.overdue = map[uint64]runningJob{}
 	}
-	s.overdue[e.id], b.overdue[e.id] = runningJob{e.m, e.deliveredAt, e.revoked}, s
+	s.overdue[e.id], b.overdue[e.id] = job, s
+	s.overdueCount.Store(int64(len(s.overdue)))
 }
 
 // settleOverdueLocked forgets a job that keepOverdueLocked has kept, if the result shows that its handler has ended.
@@ -58,6 +72,7 @@ func (b *Book) settleOverdueLocked(id uint64, result api.Result) {
 	if s := b.overdue[id]; s != nil && result != api.Extend {
 		delete(s.overdue, id)
 		delete(b.overdue, id)
+		s.overdueCount.Store(int64(len(s.overdue)))
 	}
 }
 
@@ -94,7 +109,11 @@ func (b *Book) snapshotWorkers() (map[*process]*workerSnapshot, instant) {
 		}}
 		for s := range p.sessions {
 			w.Slots += int(s.slots.Load())
-			w.running = slices.AppendSeq(w.running, maps.Values(s.overdue))
+			for _, j := range s.overdue { // describe sorts them
+				if j.revoked == api.RevokedCancelled {
+					w.running = append(w.running, j)
+				}
+			}
 		}
 		all[p] = w
 	}

@@ -62,7 +62,7 @@ func (x *exchange) readPullParams() (*pullParams, error) {
 		}
 	}
 	if t.session != nil {
-		t.request.Worker, t.request.Session = t.session.Worker, t.session.Context
+		t.request.Worker, t.request.Session, t.request.Handlers = t.session.Worker, t.session.Context, t.session
 	}
 	if err := x.readSlots(t); err != nil {
 		return nil, err

@@ -100,7 +100,11 @@ func runCases(t *testing.T, cases []testCase, options ...func(*agent)) {
 				p.check(t)
 				results.note(t, c.name, p)
 				queue := fmt.Sprintf("%s-%d", p.name, i)
-				a := newAgent(t, "", map[string][2]string{queue: {", storage: {type: memory}" + c.queue, c.capsule}}, options...)
+				lines := c.queue
+				if !strings.Contains(lines, onDisk) {
+					lines = ", storage: {type: memory}" + lines
+				}
+				a := newAgent(t, "", map[string][2]string{queue: {lines, c.capsule}}, options...)
 				c.run(&scene{t, p, a, queue})
 			})
 		}

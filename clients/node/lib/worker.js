@@ -37,6 +37,7 @@ class Worker {
   ended = new Set(); // jobs to be settled
   extended = new Set(); // jobs to be extended
   session = undefined; // its id, while the agent is there
+  earlier = new Set(); // jobs whose handlers an earlier session has started, and that still run
   pull = false; // a request for messages is under way
   stopping = new AbortController();
   over = new AbortController();
@@ -46,7 +47,7 @@ class Worker {
     this.credit = concurrency; // slots that the runner has reported free
     this.acks = new Acks(ackMemory);
     this.watchdog = new Watchdog(concurrency, abandonAfter);
-    this.path = `/v1/capsules/${encodeURIComponent(capsule)}/pull?wait=30s${lease ? `&lease=${lease}` : ''}`;
+    this.path = `/v1/capsules/${encodeURIComponent(capsule)}/pull?${lease ? `lease=${lease}&` : ''}`;
   }
 
   // run resolves after stop, when all is settled.
@@ -81,6 +82,7 @@ class Worker {
     const job = this.held.get(settlement.token);
     job.end(settlement);
     this.running--;
+    this.earlier.delete(job);
     this.watchdog.abandoned.delete(job);
     this.ended.add(job);
     this.later();
@@ -224,6 +226,7 @@ class Worker {
     if (event === 'revoked') this.revoke(token, reason);
     if (!session) return;
     this.session = session;
+    this.earlier = new Set([...this.held.values()].filter((job) => !job.settlement));
     this.watchdog.awaySince = Infinity;
     this.suffered = false;
     if (this.stopped) this.report('stop');
@@ -234,11 +237,14 @@ class Worker {
   // take asks for as many messages as there are free handlers. What has ended travels along.
   async take() {
     const list = first(this.ended, (job) => job.settlement);
+    const { session } = this;
+    const slots = this.concurrency - this.earlier.size;
+    const wait = this.earlier.size > 0 ? '1s' : '30s'; // only a new pull can declare those slots again
     const request = {
       pool: pools.pull,
       method: 'POST',
-      path: `${this.path}&session=${this.session}&max=${this.credit}`,
-      headers: { Accept: 'application/vnd.fairlead.frames', 'Fairlead-Slots': `${this.concurrency}` },
+      path: `${this.path}wait=${wait}&session=${session}&max=${this.credit}`,
+      headers: { Accept: 'application/vnd.fairlead.frames', 'Fairlead-Slots': `${slots}` },
       body: list.length ? encode(list) : undefined,
       signal: this.stopping.signal,
       hangUp: true,
@@ -246,8 +252,9 @@ class Worker {
     this.pull = true;
     try {
       const answer = await exchange(this.socket, request);
-      this.noteLimit(answer);
+      this.noteLimit(answer, slots);
       const failed = this.receive(answer.body);
+      if (session !== this.session) for (const token of this.newest) this.earlier.add(this.held.get(token));
       this.suffered = false;
       this.answered(list, ([job]) => failed.get(job.token) ?? 'ok');
     } catch (problem) {
@@ -322,9 +329,9 @@ class Worker {
     this.port.postMessage(['begin', copy, unixNow()], [copy.buffer]);
   }
 
-  noteLimit(answer) {
+  noteLimit(answer, slots) {
     const limit = answer.header('fairlead-concurrency');
-    if (!(answer.header('fairlead-limited') || Number(limit) < this.concurrency)) return;
+    if (!(answer.header('fairlead-limited') || Number(limit) < slots)) return;
     const facts = `capsule ${this.capsule} lets all its workers run ${limit} jobs at once, but this worker has ${this.concurrency} handlers`;
     this.warn('limited', `${facts}: raise capsules[].concurrency in the agent's configuration`);
   }

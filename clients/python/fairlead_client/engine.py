@@ -18,7 +18,7 @@ import queue
 import socket
 import threading
 import time
-from typing import Any, Callable, Dict, List, Optional, Protocol, Tuple
+from typing import Any, Callable, Dict, List, Optional, Protocol, Set, Tuple
 from urllib.parse import quote
 
 from .connection import Connection
@@ -97,6 +97,7 @@ class Engine:
         self._early: Dict[str, str] = {}  # revocations that may have overtaken the answer to the pull
         self._running = 0  # handlers
         self._session = ""
+        self._earlier: Set[str] = set()  # the tokens of running handlers that an earlier session has started
         self._settlers: Dict[str, queue.SimpleQueue[Optional[Tuple[Held, Settlement]]]] = {}
         self._next_look = float("inf")
         self._over = False
@@ -158,14 +159,14 @@ class Engine:
         while True:
             with self._changed:
                 self._changed.wait_for(lambda: self._stop.is_set() or self._session and len(self._held) < self._concurrency)
-                free, session = self._concurrency - len(self._held), self._session
+                free, session, taken = self._concurrency - len(self._held), self._session, len(self._earlier)
             if self._stop.is_set():
                 return
             if self._stalled:
                 time.sleep(TICK)
                 continue
             try:
-                body = self._ask(free, session)
+                body = self._ask(free, session, taken)
             except FairleadError as refused:
                 if self._stop.is_set():
                     return
@@ -176,28 +177,30 @@ class Engine:
                 pause.take()
             else:
                 pause.over()
-                self._note_limit()
+                self._note_limit(self._concurrency - taken)
                 if body:
-                    self._take(body)
+                    self._take(body, session)
 
-    def _ask(self, free: int, session: str) -> bytes:
+    def _ask(self, free: int, session: str, taken: int) -> bytes:
         """Return the jobs of the first preferred capsule that has some. If none has, wait for jobs of the worker's own."""
         lease = f"&lease={spelled(self._lease)}" if self._lease is not None else ""
 
         def pull(capsule: str, wait: str) -> bytes:
             path = f"/v1/capsules/{quote(capsule, safe='')}/pull?max={min(free, MAX_PULL)}&wait={wait}&session={session}{lease}"
-            return self._pulls.call("POST", path, headers=self._settings.pull_headers())
+            return self._pulls.call("POST", path, headers=self._settings.pull_headers(taken))
 
         for capsule in self._settings.preferred:
             if (body := pull(capsule, "0s")) or self._stop.is_set():
                 return body
+        if taken:  # only a new pull can declare those slots again
+            return pull(self._capsule, "1s")
         # A preferred capsule with a higher consumer_priority makes the worker's own stand by, so it must be asked again soon.
         return pull(self._capsule, "2s" if self._settings.preferred else "30s")
 
-    def _note_limit(self) -> None:
+    def _note_limit(self, slots: int) -> None:
         """Warn, once, that the capsule keeps handlers of this worker idle."""
         limit = int(self._pulls.fields.get(b"fairlead-concurrency", self._concurrency))
-        if not self._limited and (limit < self._concurrency or b"fairlead-limited" in self._pulls.fields):
+        if not self._limited and (limit < slots or b"fairlead-limited" in self._pulls.fields):
             self._limited = True
             log.warning(
                 "capsule %s lets all its workers run %d jobs at once, but this worker has %d handlers: raise capsules[].concurrency in the agent's configuration",
@@ -212,7 +215,7 @@ class Engine:
         self._stop.set()
         return True
 
-    def _take(self, body: bytes) -> None:
+    def _take(self, body: bytes, session: str) -> None:
         got = list(frames(body))
         now = time.monotonic()
         left = moment(got[0][0]["deadline"]).timestamp() - time.time()  # they all have the same lease
@@ -224,6 +227,8 @@ class Engine:
                 if delivery["queue"] not in self._settlers:
                     self._settlers[delivery["queue"]] = queue.SimpleQueue()
                     self._spawn(self._settle, self._settlers[delivery["queue"]])
+            if session != self._session:
+                self._earlier.update(delivery["token"] for delivery, _ in got)
             if now + left / 3 < self._next_look:
                 self._look.set()
             self._crew.begin(got, time.time())  # under the lock, so that no revocation overtakes it
@@ -239,6 +244,7 @@ class Engine:
             held = self._held[settlement["token"]]
             held.running = False
             self._running -= 1
+            self._earlier.discard(held.token)
             self._watchdog.abandoned.pop(held.token, None)
             if self._stop.is_set():
                 self._changed.notify_all()
@@ -410,6 +416,7 @@ class Engine:
         """Begin a session. An agent that has just come back learns at once what still runs here."""
         with self._changed:
             self._session = session
+            self._earlier = {token for token, held in self._held.items() if held.running}
             self._watchdog.away_since = math.inf
             for held in self._held.values():
                 held.extend_at = 0

@@ -36,9 +36,9 @@ class Settings(NamedTuple):
         """Tell the agent which process the session belongs to."""
         return {"Fairlead-Process": self.process, "Fairlead-Host": quote(os.fsencode(socket.gethostname())), "Fairlead-Pid": str(self.pid)}
 
-    def pull_headers(self) -> dict[str, str]:
-        """Declare the concurrency, which a capsule follows unless the configuration sets its own."""
-        return {"Accept": FRAMES, "Fairlead-Slots": str(min(self.concurrency, MAX_SLOTS))}
+    def pull_headers(self, taken: int = 0) -> dict[str, str]:
+        """Declare the slots that are not ``taken`` outside the session. A capsule follows them unless it has a concurrency of its own."""
+        return {"Accept": FRAMES, "Fairlead-Slots": str(min(self.concurrency - taken, MAX_SLOTS))}
 
 
 class Handlers(Protocol):

@@ -9,14 +9,15 @@ module Fairlead
     class Held
       LIMIT_SLACK = 0.25 # seconds around a time limit in which the agent's own revocation is expected
 
-      attr_reader :token, :queue, :lease, :revoked
+      attr_reader :token, :queue, :lease, :session, :revoked
       attr_accessor :running, :abandoned, :extend_at, :limit, :progress
 
       # Set when an ack must not count: the handler was told to stop, and the agent may not know that.
       attr_writer :void
 
-      # +lease+ is the worker's own setting, or nil.
-      def initialize(delivery, lease)
+      # +lease+ is the worker's own setting, or nil. +session+ is the id of the session that has pulled the job.
+      def initialize(delivery, lease, session)
+        @session = session
         @token, @queue, @seq, @key = delivery.values_at("token", "queue", "seq", "key")
         now = Duration.now
         left = seconds_until(delivery["deadline"])

@@ -14,18 +14,16 @@ module Fairlead
         @settings = settings
         @state = state
         @connection = Connection.new(settings.path)
-        slots = [settings.concurrency, MAX_SLOTS].min if settings.slots
-        @headers = { "Accept" => "application/vnd.fairlead.frames", "Fairlead-Slots" => slots }.compact
         @pause = Pause.new
         @warned = false
       end
 
       def run
         loop do
-          query = @state.await { @state.stopping? || next_query }
+          query, slots = @state.await { @state.stopping? || next_pull }
           break if @state.stopping?
 
-          pull(query)
+          pull(query, slots)
         end
       ensure
         @connection.close
@@ -37,17 +35,21 @@ module Fairlead
 
       private
 
-      def next_query
+      # Returns the next pull's query and the slots that it declares, or nil.
+      def next_pull
         return unless @state.session && @state.free.positive? && !@state.stalled
 
-        { max: [@state.free, MAX_PULL].min, wait: "30s", session: @state.session, lease: @settings.lease && Duration.spell(@settings.lease) }
+        slots = @state.slots
+        wait = slots < @settings.concurrency ? "1s" : "30s" # only a new pull can declare a slot again
+        [{ max: [@state.free, MAX_PULL].min, wait:, session: @state.session, lease: @settings.lease && Duration.spell(@settings.lease) }, slots]
       end
 
-      def pull(query)
-        answer = @connection.call("POST", "/v1/capsules/#{Address.escape(@settings.capsule)}/pull?#{Address.query(query)}", "", @headers)
+      def pull(query, slots)
+        headers = { "Accept" => "application/vnd.fairlead.frames", "Fairlead-Slots" => ([slots, MAX_SLOTS].min if @settings.slots) }.compact
+        answer = @connection.call("POST", "/v1/capsules/#{Address.escape(@settings.capsule)}/pull?#{Address.query(query)}", "", headers)
         @pause.reset
-        note_limit(answer.headers)
-        @state.take(frames(answer.body)) unless answer.body.empty?
+        note_limit(answer.headers, slots)
+        @state.take(frames(answer.body), query[:session]) unless answer.body.empty?
       rescue Error => e
         return if @state.stopping?
         return @state.stop(e) if e.final?
@@ -68,9 +70,9 @@ module Fairlead
         found
       end
 
-      def note_limit(headers)
+      def note_limit(headers, slots)
         limit = headers.fetch("fairlead-concurrency", @settings.concurrency).to_i
-        return if @warned || (limit >= @settings.concurrency && !headers.key?("fairlead-limited"))
+        return if @warned || (limit >= slots && !headers.key?("fairlead-limited"))
 
         @warned = true
         @state.log(:warn, "capsule #{@settings.capsule} lets all its workers run #{limit} jobs at once, but this worker has " \

@@ -39,6 +39,9 @@ module Fairlead
       def post(*event) = @events << event
       def log(level, text) = post(:log, level, text)
 
+      # How many jobs the open session can run at once. Each handler that an earlier session has started takes a slot away.
+      def slots = @settings.concurrency - held.each_value.count { |job| job.running && job.session != session }
+
       # Runs the block under the lock, and wakes those who wait.
       def change
         @lock.synchronize do
@@ -74,9 +77,9 @@ module Fairlead
       end
 
       # Holds pulled jobs and passes them on, under the lock so that no revocation overtakes them.
-      def take(deliveries)
+      def take(deliveries, session)
         change do
-          deliveries.each { |delivery, _| held[delivery["token"]] = Held.new(delivery, @settings.lease) }
+          deliveries.each { |delivery, _| held[delivery["token"]] = Held.new(delivery, @settings.lease, session) }
           post(:deliver, deliveries, Process.clock_gettime(Process::CLOCK_REALTIME))
           @early.each { |token, reason| revoke(token, reason) if held.key?(token) }.clear
         end
