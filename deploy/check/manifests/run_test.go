@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"sync"
 	"syscall"
@@ -96,6 +97,9 @@ func runCompose(t *testing.T, queue, moreQueues string) {
 	worker, worked := goes(t, env, "sh", filepath.Join(root, "deploy/compose/worker.sh"))
 	must(t, env, fairlead, "publish", queue, "--priority", "high", "--key", "acme", "an order")
 	eventually(t, "the worker works on it", func() bool { return strings.Contains(worked.String(), "working on: an order") })
+	if status := must(t, env, fairlead, "status", "-o", "json"); !regexp.MustCompile(`"slots": ?1\b`).MatchString(status) {
+		t.Errorf("the worker has not declared its slot, so the status would warn:\n%s", status)
+	}
 
 	asBackup := write(t, dir, "backup.yaml", strings.Replace(text, dir+"/password", write(t, dir, "backup.password", "b"), 1))
 	backUp(t, asBackup, filepath.Join(dir, "monday"), queue)

@@ -13,7 +13,7 @@ handle() {
 
 post=(curl --silent --show-error --fail-with-body --unix-socket "${socket#unix://}" --request POST)
 folder=$(mktemp -d)
-stopping='' pull='' pause=1
+stopping='' pull='' pause=1 session='' listener=''
 
 field() { # one header of the message at hand
   sed -n "s/^Fairlead-$1: *//Ip" "$folder/headers" | tr -d '\r'
@@ -28,21 +28,32 @@ extend() {
   done
 }
 
+open_session() { # within a session, the worker can declare its one slot, which spare_slots and slow_start need
+  (trap '' TERM INT; exec curl --silent --fail --no-buffer --unix-socket "${socket#unix://}" http://agent/v1/session) >"$folder/events" &
+  listener=$!
+  { read -r first; cat <&3 >/dev/null & } 3<"$folder/events" <&3
+  [[ $first =~ \"session\":\"([^\"]+) ]] && session=${BASH_REMATCH[1]}
+}
+
+close_session() { { [ -z "$listener" ] || { disown "$listener"; kill -KILL "$listener"; }; } 2>/dev/null; session='' listener=''; }
+
 stop() { # a handler that runs is finished first; a pull that only waits is given up
   stopping=yes
   [ -z "$pull" ] || kill "$pull" 2>/dev/null
 }
 
 : >"$folder/token"
+mkfifo "$folder/events"
 extend &
 beat=$!
-trap 'kill "$beat" 2>/dev/null; rm -rf "$folder"' EXIT
+trap 'kill "$beat" 2>/dev/null; close_session; rm -rf "$folder"' EXIT
 trap stop TERM INT
 
 while [ -z "$stopping" ]; do
   : >"$folder/headers" >"$folder/payload"
-  "${post[@]}" "http://agent/v1/capsules/$capsule/next?wait=30s&lease=${lease}s" \
-    --dump-header "$folder/headers" --output "$folder/payload" &
+  [ -n "$session" ] || open_session
+  "${post[@]}" "http://agent/v1/capsules/$capsule/next?wait=30s&lease=${lease}s${session:+&session=$session}" \
+    ${session:+--header Fairlead-Slots:1} --dump-header "$folder/headers" --output "$folder/payload" &
   pull=$!
   [ -z "$stopping" ] || stop
   wait "$pull"
@@ -50,6 +61,7 @@ while [ -z "$stopping" ]; do
   [ -z "$stopping" ] || { wait "$pull"; result=$?; } # a signal ends the first wait; curl may have a message already
   pull=''
   if [ "$result" -ne 0 ]; then # the agent restarts and gives the work out again
+    close_session
     [ -n "$stopping" ] || { sleep "$pause"; pause=$((pause < 4 ? pause * 2 : 5)); }
     continue
   fi
