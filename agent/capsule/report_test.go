@@ -80,9 +80,9 @@ func TestOverdueHandlersTakeSlotsAwayUnlessTheWorkerAsksForThem(t *testing.T) {
 		r.publish("a", 1)
 		s.pull(8)
 		s.overdue = 3
-		s.wantSlotsDuringPull("beside three overdue handlers", 2, 5)
-		s.wantSlotsDuringPull("if one of them has ended without a result", 5, 6)
-		s.wantSlotsDuringPull("if the worker asks for more than it has declared", 20, 8)
+		s.wantSlotsDuringPull("beside three overdue handlers", 2, 5, spare.OtherQueues{})
+		s.wantSlotsDuringPull("if one of them has ended without a result", 5, 6, spare.OtherQueues{})
+		s.wantSlotsDuringPull("if the worker asks for more than it has declared", 20, 8, spare.OtherQueues{})
 	})
 }
 

@@ -65,6 +65,7 @@ func TestAHangingTenantStopsNobodyWhenTheWorkerOutlivesItsAgent(t *testing.T) {
 		f.wantServed("after the burst", a, 4)
 		for range 3 {
 			a.Kill()
+			f.settings[0].Dir = a.Dir // the worker must find the socket again
 			a = harness.StartAgent(t, f.settings[0])
 			time.Sleep(time.Minute)
 			f.wantServed("after the restart", a, 4)
@@ -89,7 +90,7 @@ func TestATenantThatHangsInBothQueuesOfAWorkerStopsNobody(t *testing.T) {
 			if atOnce {
 				f.hang("other", "busy")
 			}
-			f.workers.Capsule = "queues:q,other"
+			f.workers.Capsule = "queues:other,q"
 			f.startWorker(a, 8)
 			if !atOnce {
 				f.wantServed("in one queue", a, 4)
@@ -106,8 +107,8 @@ func TestTheStatusShowsWhatAWorkerWithTwoQueuesDoes(t *testing.T) {
 	harness.Virtually(t, func(t *testing.T) {
 		f := startHangingFleetWith(t, 1, twoStarterQueues(t))
 		a := f.agents[0]
-		a.AwaitIdleReason("no app asks")
-		f.workers.Capsule = "queues:q,other"
+		harness.Equal(t, "without a worker", strings.HasPrefix(a.Capsule("q").Queues[0].Why, "no app asks"), true)
+		f.workers.Capsule = "queues:other,q"
 		f.startWorker(a, 2)
 		f.wantServed("at first", a, 0)
 		for _, name := range []string{"q", "other", f.workers.Capsule} {
@@ -124,17 +125,20 @@ func TestWhileNATSIsAwayTheStatusSaysSoFirst(t *testing.T) {
 		f := startHangingFleetWith(t, 1, starterQueue(t))
 		a := f.agents[0]
 		f.startWorker(a, 4)
+		f.wantServed("at first", a, 0)
 		f.hang("q", "busy")
-		a.Publish("q", "", api.HeaderKey, "quiet")
-		f.wantServed("at first", a, 2)
-		f.server.Stop()
-		for range 30 {
-			time.Sleep(2 * time.Second)
-			var status api.AgentStatus
-			a.Get("/v1/status", &status)
-			if len(status.Warnings) == 0 || !strings.HasPrefix(status.Warnings[0], "NATS cannot be reached") || a.HasWarning("slots is unknown") {
-				t.Fatalf("the warnings are %q", status.Warnings)
+		f.wantServed("after the burst", a, 2)
+		a.App("q").Hold(1)
+		harness.Eventually(t, "the status names the worker without slots", harness.Timeout, func() bool { return a.HasWarning("slots is unknown") })
+		f.server.Restart(func() {
+			for range 15 {
+				time.Sleep(4 * time.Second)
+				var status api.AgentStatus
+				a.Get("/v1/status", &status)
+				if len(status.Warnings) == 0 || !strings.Contains(status.Warnings[0], "NATS cannot be reached") || a.HasWarning("slots is unknown") {
+					t.Fatalf("the warnings are %q", status.Warnings)
+				}
 			}
-		}
+		})
 	})
 }

@@ -46,7 +46,7 @@ export interface Queue extends Figures {
 }
 
 export interface CapsuleQueue { name: string; why?: string; lease?: string; lease_holder?: string; fence?: number; lease_age_seconds?: number }
-export interface Capsule { name: string; queues: CapsuleQueue[]; concurrency: number; credit: number; in_flight: number; delivered: number; failing?: boolean }
+export interface Capsule { name: string; queues: CapsuleQueue[]; concurrency: number; slots?: number; credit: number; in_flight: number; delivered: number; failing?: boolean }
 export interface Peer { agent: string; capsule: string; queues: string[]; consumer_priority: number; demand: boolean; age_seconds: number; failing?: boolean }
 export interface Subscription { queue: string; topics: string[]; lag: number; lag_seconds: number; aged_out: number }
 export interface Status {

@@ -161,7 +161,7 @@ func TestWhatOperatorsSetIsShown(t *testing.T) {
 	if !strings.Contains(out.String(), "orders (paused)") {
 		t.Error(out.String())
 	}
-	if line := capsuleQueues([]api.CapsuleQueue{{Name: "a", Paused: true}, {Name: "b", PausedKeys: 2}}); line != "a (paused) > b (2 tenants paused)" {
+	if line := capsuleQueues(&api.CapsuleStatus{Queues: []api.CapsuleQueue{{Name: "a", Paused: true}, {Name: "b", PausedKeys: 2}}}); line != "a (paused) > b (2 tenants paused)" {
 		t.Error(line)
 	}
 }
@@ -183,6 +183,14 @@ func TestQueuesAreCompleted(t *testing.T) {
 	for _, command := range []string{"pause", "resume", "weight", "purge"} {
 		if out := s.mustRun(0, "__complete", command, ""); !strings.HasPrefix(out, "default\n") {
 			t.Errorf("%s: %s", command, out)
+		}
+	}
+}
+
+func TestTheStatusShowsTheOrderOfACapsulesQueues(t *testing.T) {
+	for order, want := range map[string]string{"": "a > b", "turns": "a, b (in turns)"} {
+		if got := capsuleQueues(&api.CapsuleStatus{Order: order, Queues: []api.CapsuleQueue{{Name: "a"}, {Name: "b"}}}); got != want {
+			t.Errorf("got %q, want %q", got, want)
 		}
 	}
 }

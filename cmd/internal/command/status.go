@@ -12,6 +12,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/client"
+	"github.com/fairlead/fairlead/config"
 )
 
 func (a *app) statusCommand() *cobra.Command {
@@ -76,7 +77,7 @@ func printStatus(w io.Writer, s statusWithAdvice) {
 	t = newTable(w, "CAPSULE", "CONCURRENCY", "IN FLIGHT", "CREDIT", "DELIVERED", "TAKES", "EMPTY", "QUEUES")
 	for i := range s.Capsules {
 		c := &s.Capsules[i]
-		t.row(c.Name, c.Concurrency, c.InFlight, c.Credit, c.Delivered, c.Takes, c.EmptyTakes, capsuleQueues(c.Queues))
+		t.row(c.Name, c.MaxRunning(), c.InFlight, c.Credit, c.Delivered, c.Takes, c.EmptyTakes, capsuleQueues(c))
 	}
 	t.flush()
 	printIdleReasons(w, s.Capsules)
@@ -128,11 +129,11 @@ func brokerLine(b *api.BrokerStatus) string {
 	return s.String()
 }
 
-// capsuleQueues formats a capsule's queues in the order in which they are served, such as "high > low (paused)". Any
-// unusual state follows the queue's name in parentheses.
-func capsuleQueues(queues []api.CapsuleQueue) string {
-	names := make([]string, len(queues))
-	for i, q := range queues {
+// capsuleQueues formats a capsule's queues in the order in which they are served, such as "high > low (paused)", or
+// "mail, reports (in turns)". Any unusual state follows the queue's name in parentheses.
+func capsuleQueues(c *api.CapsuleStatus) string {
+	names := make([]string, len(c.Queues))
+	for i, q := range c.Queues {
 		var notes []string
 		if q.Paused {
 			notes = append(notes, "paused")
@@ -153,6 +154,9 @@ func capsuleQueues(queues []api.CapsuleQueue) string {
 		if len(notes) > 0 {
 			names[i] += " (" + strings.Join(notes, ", ") + ")"
 		}
+	}
+	if c.Order == config.OrderTurns && len(names) > 1 {
+		return strings.Join(names, ", ") + " (in turns)"
 	}
 	return strings.Join(names, " > ")
 }

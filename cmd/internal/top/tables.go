@@ -191,7 +191,7 @@ func capsuleRow(c *api.CapsuleStatus, q *api.CapsuleQueue) row {
 	} else if c.InFlight+c.Credit == 0 {
 		now = "nothing asked for"
 	}
-	return row{nameCell(c.Name), nameCell(q.Name), numberCell(c.InFlight), numberCell(c.Concurrency), numberCell(c.Credit), numberCell(c.Delivered), textCell(cmp.Or(q.Why, now))}
+	return row{nameCell(c.Name), nameCell(q.Name), numberCell(c.InFlight), numberCell(c.MaxRunning()), numberCell(c.Credit), numberCell(c.Delivered), textCell(cmp.Or(q.Why, now))}
 }
 
 func leaseRow(c *api.CapsuleStatus, q *api.CapsuleQueue) row {

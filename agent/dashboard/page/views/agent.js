@@ -39,7 +39,7 @@ export function agentView(status) {
         { name: 'Capsule', kind: 'name', cell: ({ c, first }) => first && [c.name, c.failing && ' ', c.failing && badge('failing', 'bad')] },
         { name: 'Queue', cell: ({ q }) => queueLink(q.name) },
         { name: 'Now', kind: 'wide', cell: ({ c, q }) => visible(q.why || (c.failing && 'its last attempts have all failed') || (c.in_flight || c.credit ? 'working' : 'no app asks for jobs')) },
-        { name: 'Running', kind: 'num', cell: ({ c, first }) => first && `${count(c.in_flight)} of ${count(c.concurrency)}` },
+        { name: 'Running', kind: 'num', cell: ({ c, first }) => first && `${count(c.in_flight)} of ${count(Math.min(Math.max(c.slots ?? Infinity, c.in_flight), c.concurrency))}` },
         { name: 'Credit', kind: 'num', cell: ({ c, first }) => first && count(c.credit) },
         { name: 'Delivered', kind: 'num', cell: ({ c, first }) => first && count(c.delivered) },
       ])),

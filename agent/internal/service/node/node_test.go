@@ -1,14 +1,18 @@
 package node_test
 
 import (
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/broker"
+	"github.com/fairlead/fairlead/agent/internal/service/node"
+	"github.com/fairlead/fairlead/agent/internal/service/problems"
 	"github.com/fairlead/fairlead/agent/internal/service/servicetest"
 	"github.com/fairlead/fairlead/internal/bubble"
+	"github.com/fairlead/fairlead/internal/expect"
 )
 
 const rivalCapsules = "\ncapsules: [{name: q, queues: [q]}, {name: fast, queues: [q], consumer_priority: 5}]"
@@ -68,4 +72,13 @@ func TestEvictedAndExpiredJobsAreCountedApart(t *testing.T) {
 		time.Sleep(3 * time.Second)
 		f.Want("started, evicted, expired", "0 1 2", len(f.Take("q")), f.Counters.Evicted.Load("q", "0"), f.Counters.Expired.Load("q", "0"))
 	})
+}
+
+func TestALostConnectionIsTheFirstWarning(t *testing.T) {
+	got := node.ProblemWarnings([]api.Problem{
+		{Queue: "a", Reason: "listing", Message: "no listing"},
+		{Queue: "a", Reason: problems.NoBroker, Message: "no NATS"},
+		{Queue: "b", Reason: problems.NoBroker, Message: "no NATS"},
+	})
+	expect.Equal(t, "the warnings", strings.Join(got, "; "), "queue a, b cannot serve: no NATS; queue a cannot serve: no listing")
 }

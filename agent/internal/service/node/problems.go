@@ -96,12 +96,16 @@ func (n *Node) AllProblems() (list []api.Problem) {
 }
 
 // ProblemWarnings formats problems as warnings for the status. Queues with the same problem message are listed in a
-// single warning.
+// single warning. A lost connection comes first, because it causes the other problems.
 func ProblemWarnings(list []api.Problem) (warnings []string) {
 	var messages []string
 	queues := map[string][]string{}
 	for _, p := range list {
-		if !slices.Contains(messages, p.Message) {
+		switch {
+		case slices.Contains(messages, p.Message):
+		case p.Reason == problems.NoBroker:
+			messages = slices.Insert(messages, 0, p.Message)
+		default:
 			messages = append(messages, p.Message)
 		}
 		queues[p.Message] = append(queues[p.Message], p.Queue)

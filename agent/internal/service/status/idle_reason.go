@@ -81,6 +81,7 @@ func (rep *Reporter) idleReason(q *api.CapsuleQueue, st capsule.Status, defined,
 	case q.Lease == api.LeaseHolder && !st.Demand: // no other capsule wants the lease
 	case !st.SuspendedUntil.IsZero() && !st.Demand:
 		return fmt.Sprintf("the app keeps crashing while it runs jobs: other workers get jobs first for another %v", time.Until(st.SuspendedUntil).Round(time.Second))
+	case !st.Demand && st.Name == q.Name && rep.hasDemandFor(q.Name): // workers name the queue together with others
 	case !st.Demand:
 		return "no app asks for jobs: there was no pull in the last 5 s"
 	case q.Lease == api.LeaseStandby && q.LeaseHolder == "":
@@ -101,6 +102,16 @@ func (rep *Reporter) idleReason(q *api.CapsuleQueue, st capsule.Status, defined,
 		return fmt.Sprintf("all %d slots of the capsule are in use (capsules[].concurrency)", st.Concurrency)
 	}
 	return ""
+}
+
+// hasDemandFor reports whether an app asks any capsule of this agent for the queue's jobs.
+func (rep *Reporter) hasDemandFor(queue string) bool {
+	for _, c := range rep.node.Readers(queue) {
+		if c.Status().Demand {
+			return true
+		}
+	}
+	return false
 }
 
 // describePause returns the user and the reason of a pause in parentheses, or "" if neither is known.

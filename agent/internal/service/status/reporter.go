@@ -12,6 +12,7 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/service/provision"
 	"github.com/fairlead/fairlead/agent/internal/service/steps"
 	"github.com/fairlead/fairlead/agent/overview"
+	"github.com/fairlead/fairlead/config"
 )
 
 // Parts holds the services from which a [Reporter] collects its data.
@@ -69,13 +70,16 @@ func (rep *Reporter) CachedStatus() *api.AgentStatus {
 	}
 	s.Durability = rep.reconciler.Storage.Report(rep.node.Group.Definitions(), rep.node.Settings().NATS.Embedded)
 	s.Problems = rep.node.AllProblems()
-	s.Warnings = append(s.Warnings, node.ProblemWarnings(s.Problems)...)
+	s.Warnings = append(node.ProblemWarnings(s.Problems), s.Warnings...) // a queue that cannot serve matters most
 	rep.emitter.DescribeSubscriptions(s)
 	configured := rep.node.Settings().Capsules
 	r := rep.node.Roster() // read after the settings, so that it has all of their capsules
 	for _, cc := range slices.Concat(configured, r.AdHoc()) {
 		st := r.Capsule(cc.Name).Status()
 		st.Queues = rep.capsuleQueues(cc, st)
+		if cc.Order == config.OrderTurns {
+			st.Order = cc.Order
+		}
 		// An ad hoc capsule has one entry for each consumer priority, so merge its entries.
 		if last := len(s.Capsules) - 1; last >= 0 && s.Capsules[last].Name == cc.Name {
 			s.Capsules[last].Queues = append(s.Capsules[last].Queues, st.Queues...)
@@ -103,7 +107,7 @@ func (rep *Reporter) warnings() []string {
 	all = append(all, rep.node.Client.Streams.Replicas.Warnings(rep.node.Group.Definitions())...)
 	for _, def := range rep.node.Group.Definitions() {
 		all = append(all, rep.reconciler.SourceProblems(def.Name)...)
-		if member := rep.node.Member(def.Name); member != nil {
+		if member := rep.node.Member(def.Name); member != nil && rep.node.Client.Connected() { // otherwise the advice is out of date
 			all = append(all, member.Position().Suggestion)
 		}
 		all = append(all, rep.leaderWarnings(def.Name)...)
