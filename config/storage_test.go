@@ -66,3 +66,12 @@ func TestWarningsAboutWhatIsNotSharedFairly(t *testing.T) {
 		}
 	}
 }
+
+func TestTheSlowStartNeedsSpareSlots(t *testing.T) {
+	for _, settings := range []string{"{slow_start: true}", "{slow_start: true, spare_slots: false}"} {
+		_, _, err := Parse("f", []byte("nats: {url: nats://n}\nqueues: [{name: q, fair_share: "+settings+"}]"), nil)
+		if err == nil || !strings.Contains(err.Error(), "slow_start") || !strings.Contains(err.Error(), "needs spare_slots") {
+			t.Errorf("%s: got %v, want an error that names both settings", settings, err)
+		}
+	}
+}
