@@ -41,9 +41,12 @@ func (w *worker) revoke(token, reason string) {
 	w.log.Warn("client: a message was revoked", "queue", j.Queue, "seq", j.Seq, "reason", reason)
 	if reason != api.RevokedTimeout {
 		j.cancel(fmt.Errorf("%w: %s", ErrRevoked, reason))
+		if w.toldToStop {
+			w.abandonLater(j)
+		}
 		return
 	}
-	j.ignoreAck = true
+	j.ignoreAck, j.timedOut = true, true
 	j.cancel(ErrTimeout)
 	w.abandonLater(j)
 }
@@ -61,11 +64,23 @@ func (w *worker) watchTimeout(j *job) {
 	}
 	j.timeoutTimer = w.after(time.Until(j.TimeoutAt)+timeoutGrace, func() {
 		w.revoke(j.Token, api.RevokedTimeout)
+		j.timedOut = true
 		w.abandonLater(j)
 	})
 }
 
-// abandonLater gives a timed-out job's handler abandonAfter to return, and then abandons it.
+// abandonRevokedLater makes a stopping worker abandon the handlers of jobs that are no longer its own, now and in future.
+// Those that have timed out are already on their way to that.
+func (w *worker) abandonRevokedLater() {
+	w.toldToStop = true
+	for _, j := range w.held {
+		if j.running && j.revoked != "" && !j.timedOut {
+			w.abandonLater(j)
+		}
+	}
+}
+
+// abandonLater gives a revoked job's handler abandonAfter to return, and then abandons it.
 func (w *worker) abandonLater(j *job) {
 	if j.timeoutTimer != nil {
 		j.timeoutTimer.Stop()
@@ -73,20 +88,27 @@ func (w *worker) abandonLater(j *job) {
 	j.timeoutTimer = w.after(w.abandonAfter, func() { w.abandon(j) })
 }
 
-// abandon stops waiting for a handler that ignores its time limit. Once abandoned handlers occupy half of the slots, it
-// stops the worker with ErrAbandoned.
+// abandon stops waiting for a handler that ignores its revocation. Once the handlers that ignore their time limits
+// occupy half of the slots, it stops the worker with ErrAbandoned.
 func (w *worker) abandon(j *job) {
 	if !j.running || w.abandoned[j] {
 		return
 	}
 	w.abandoned[j] = true
-	w.log.Error("client: a handler ignores its time limit and is abandoned", "queue", j.Queue, "seq", j.Seq, "key", j.Key)
-	if 2*len(w.abandoned) < w.concurrency {
+	facts := []any{"queue", j.Queue, "seq", j.Seq, "key", j.Key, "reason", j.revoked, "stack", w.stacks.find(j)}
+	if !j.timedOut {
+		w.log.Error("client: a handler ignores its revocation and is abandoned, because the worker is stopping", facts...)
 		return
 	}
-	names := make([]string, 0, len(w.abandoned))
+	w.log.Error("client: a handler ignores its time limit and is abandoned", facts...)
+	var names []string
 	for j := range w.abandoned {
-		names = append(names, fmt.Sprintf("job %d of %s (key %q)", j.Seq, j.Queue, j.Key))
+		if j.timedOut {
+			names = append(names, fmt.Sprintf("job %d of %s (key %q)", j.Seq, j.Queue, j.Key))
+		}
+	}
+	if 2*len(names) < w.concurrency {
+		return
 	}
 	slices.Sort(names)
 	w.err = fmt.Errorf("%w: %s", ErrAbandoned, strings.Join(names, ", "))

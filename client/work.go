@@ -56,6 +56,8 @@ func Lease(d time.Duration) Option { return func(w *worker) { w.lease = d } }
 
 // AbandonAfter sets how long a handler may run past its job's time limit before the worker abandons it. An abandoned handler keeps
 // its slot until it returns, but Work does not wait for it. Defaults to 5 seconds.
+//
+// Once Work's context has ended, the handler of any revoked job gets the same time to return.
 func AbandonAfter(d time.Duration) Option { return func(w *worker) { w.abandonAfter = d } }
 
 // Logger sets the logger for failed jobs and connection problems. The default is slog.Default().
@@ -71,7 +73,7 @@ func UntilEmpty() Option { return func(w *worker) { w.untilEmpty = true } }
 // Work pulls jobs from a capsule and calls handler for each, at most concurrency at a time. When ctx ends, it stops
 // pulling, waits for the running handlers, sends their results and returns nil. If the agent does not confirm those
 // results, it returns ErrUntold. A job with steps pauses before its next new [Step], so Work waits only for the steps
-// that are under way.
+// that are under way. It waits only briefly for the handler of a revoked job; see AbandonAfter.
 //
 // Work uses the agent at FAIRLEAD_SOCKET, or at DefaultSocket. For another agent, use [Client.Work]. To use a different
 // handler for each kind of job, see Mux.

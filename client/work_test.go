@@ -215,6 +215,26 @@ func TestARevokedHandlerIsTold(t *testing.T) {
 	}
 }
 
+func TestAStoppingWorkerAbandonsARevokedHandlerAndLogsItsStack(t *testing.T) {
+	for _, reason := range []string{api.RevokedCancelled, api.RevokedExpired, "lease_lost"} {
+		a := clienttest.New(t)
+		c, _ := connect(t, a)
+		a.Put(0, "k", "x")
+		ctx, stop := context.WithCancel(t.Context())
+		var log strings.Builder
+		err := c.Work(ctx, "default", 1, func(ctx context.Context, m *client.Message) error {
+			a.Revoke(m.Token, reason)
+			<-ctx.Done()
+			stop()
+			<-t.Context().Done()
+			return nil
+		}, client.AbandonAfter(100*time.Millisecond), client.Logger(slog.New(slog.NewTextHandler(&log, nil))))
+		if err != nil || !strings.Contains(log.String(), "abandoned") || !strings.Contains(log.String(), "work_test.go:") {
+			t.Errorf("%s: Work returned %v, and logged %s", reason, err, &log)
+		}
+	}
+}
+
 func TestWhatWasNotHeardIsToldAgain(t *testing.T) {
 	a := clienttest.New(t)
 	c, _ := connect(t, a)

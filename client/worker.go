@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"math"
 	"math/rand/v2"
+	"runtime"
 	"runtime/debug"
 	"sync"
 	"sync/atomic"
@@ -48,9 +49,10 @@ type job struct {
 	running      bool        // the handler has not returned yet
 	session      *Session    // the session that pulled it
 	revoked      string      // why the job was revoked; "" if it was not
+	timedOut     bool        // the handler has run past the job's time limit
 	ignoreAck    bool        // the result becomes a nack: the handler was stopped, maybe without the agent's knowledge
 	extendedAt   time.Time   // when the lease was granted or last extended
-	timeoutTimer *time.Timer // enforces the time limit; nil if there is none
+	timeoutTimer *time.Timer // enforces the time limit, or abandons the handler; nil if neither is due
 	report       report
 	steps        stepRun
 	result       api.Settlement // written by the handler's goroutine before it sends the job to returned
@@ -101,14 +103,16 @@ type worker struct {
 	pullAt           time.Time // the earliest time for the next pull
 	pullBackoff      time.Duration
 	extendAt         time.Time
-	extendPeriod     time.Duration     // the time between lease extensions
-	agentDown        bool              // the last request to the agent failed
-	sessions         int               // the number of sessions opened so far
-	warnedOfLimit    bool              // the capsule's concurrency limit was logged
-	warnedOfRefusal  bool              // a refusal of newer settlement fields was logged
-	abandoned        map[*job]bool     // abandoned handlers, which still count in running
+	extendPeriod     time.Duration // the time between lease extensions
+	agentDown        bool          // the last request to the agent failed
+	sessions         int           // the number of sessions opened so far
+	warnedOfLimit    bool          // the capsule's concurrency limit was logged
+	warnedOfRefusal  bool          // a refusal of newer settlement fields was logged
+	abandoned        map[*job]bool // abandoned handlers, which still count in running
+	stacks           stackDump
 	earlyRevocations map[string]string // reasons by token, for jobs whose pull response may still arrive
 	stopping         bool
+	toldToStop       bool // stopCtx has ended, so revoked handlers are abandoned
 	err              error
 }
 
@@ -152,7 +156,7 @@ func (w *worker) run(ctx context.Context) error {
 
 	var giveUp <-chan time.Time
 	var unsettled int // the number of unsettled jobs when giveUp was set
-	stopped := pullCtx.Done()
+	stopped, toldToStop := pullCtx.Done(), stopCtx.Done()
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
@@ -183,6 +187,9 @@ func (w *worker) run(ctx context.Context) error {
 			stopped, w.stopping = nil, true
 			w.announceStop(requests)
 			defer time.AfterFunc(hangUpTimeout, abandonPull).Stop()
+		case <-toldToStop:
+			toldToStop = nil
+			w.abandonRevokedLater()
 		case <-giveUp:
 			return errors.Join(w.err, fmt.Errorf("%w: %d", ErrUntold, len(w.held)-len(w.abandoned)))
 		}
@@ -374,6 +381,7 @@ func (w *worker) handle(j *job) {
 	j.steps.stopping, j.steps.askAt, j.steps.timeoutAt = w.stopCtx, j.GiveWayAt, j.TimeoutAt
 	m.report, m.steps = &j.report, &j.steps
 	err = w.handler(WithDelivery(j.ctx, j.Token), m)
+	runtime.KeepAlive(j) // a stack trace shows only live arguments reliably; see stackDump.find
 }
 
 // recordAgentResult tracks whether the agent is reachable, given the error of the latest request, and logs each change

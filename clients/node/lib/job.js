@@ -7,6 +7,7 @@ class Job {
   /** @type {Record<string, any> | undefined} */
   settlement = undefined; // once the handler has ended
   revoked = ''; // why
+  revokedAt = Infinity;
   void = false; // an ack must not count: the handler was told to stop, and the agent may not know that
   alone = false; // the agent refused a list with its settlement
   progress = undefined; // as JSON
@@ -33,6 +34,7 @@ class Job {
     const now = performance.now();
     // The answer to an extension says expired for a timeout too, and can overtake the session's event.
     this.revoked = code === 'expired' && now > this.limit - LIMIT_SLACK ? 'timeout' : code;
+    this.revokedAt = now;
     if (this.revoked === 'timeout') {
       this.void = true;
       this.limit = now;

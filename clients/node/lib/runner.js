@@ -45,6 +45,7 @@ class Runner {
   #freed = 0;
   #scheduled = false;
   #stopped = false;
+  #returned = false;
   /** @type {(problem?: Problem) => void} */
   #finish = () => {};
   /** The async context in which work() was called. Each job starts from it, whatever earlier jobs have entered. */
@@ -76,9 +77,13 @@ class Runner {
     this.#port.on('close', () => this.over({ code: 'helper_lost', message: "the worker's helper thread has ended, and its jobs went back to the queue" }));
     const problem = await new Promise((resolve) => { this.#finish = resolve; });
     this.#port.close();
+    this.#returned = true;
     for (const token of this.#tasks.keys()) this.revoke(token, 'expired');
     if (problem) throw revive(problem);
   }
+
+  /** Reports whether run has ended, and so have the handlers that it has abandoned. */
+  isOver() { return this.#returned && this.#tasks.size === 0; }
 
   stop() {
     this.#stopped = true;

@@ -1,5 +1,5 @@
 'use strict';
-// Decides what becomes of handlers that outlive their time limits. It has no clock: times are of performance.now().
+// Decides what becomes of handlers that outlive their time limits or their jobs. It has no clock: times are of performance.now().
 const { FairleadError } = require('./errors.js');
 
 /** @typedef {import('./job.js').Job} Job */
@@ -15,6 +15,7 @@ class Watchdog {
   probedAt = Infinity; // of the probe that is still unanswered
   pingedAt = Infinity; // likewise
   awaySince = Infinity; // the end of the last session, until the next one
+  stoppingSince = Infinity;
 
   /**
    * @param {number} concurrency
@@ -35,11 +36,13 @@ class Watchdog {
   }
 
   /**
-   * Abandons a running handler whose grace has just run out, and reports whether it has.
+   * Abandons a running handler whose grace has just run out, and reports whether it has. The grace begins at the time limit, or when a
+   * stopping worker begins to wait for a job that is no longer its own.
    * @type {(job: Job, now: number) => boolean}
    */
   abandons(job, now) {
-    if (!job.revoked || now < job.limit + this.grace || this.abandoned.has(job)) return false;
+    const graceBegins = Math.min(job.limit, Math.max(job.revokedAt, this.stoppingSince));
+    if (!job.revoked || now < graceBegins + this.grace || this.abandoned.has(job)) return false;
     this.abandoned.add(job);
     this.probedAt = Math.min(this.probedAt, now);
     return true;
@@ -69,9 +72,12 @@ class Watchdog {
 
   names() { return [...this.abandoned].join(', '); }
 
-  /** Returns the error that ends the worker, if it has to end. */
-  error() {
-    if (2 * this.abandoned.size < this.concurrency) return undefined;
+  /**
+   * Returns the error that ends the worker, if it has to end.
+   * @param {number} now
+   */
+  error(now) {
+    if (2 * [...this.abandoned].filter((job) => job.limit <= now).length < this.concurrency) return undefined;
     return new FairleadError('abandoned', `abandoned handlers ignore their timeout and fill half of the worker's slots: ${this.names()}`);
   }
 }

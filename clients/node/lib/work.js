@@ -10,6 +10,7 @@ const { indexByKind } = require('./definitions.js');
 const { deepenStacks } = require('./failure.js');
 const { connect } = require('./helper.js');
 const { byKind } = require('./kinds.js');
+const { log } = require('./log.js');
 const { around } = require('./middleware.js');
 const { Runner } = require('./runner.js');
 const { duration, pathOf } = require('./socket.js');
@@ -19,6 +20,10 @@ const SIGNALS = ['SIGTERM', 'SIGINT'];
 // Within this many ms another signal is the same request to stop: a terminal signals the whole group, and npm forwards it too.
 const ECHO = 500;
 const heeding = new Set(); // workers that stop at these signals
+const LAST_WORDS = 5000; // ms that a program has for its own clean-up, before abandoned handlers no longer keep its process alive
+const unfinished = new Set(); // workers that run, or have left a handler behind
+let working = 0;
+let mustExit = false; // a signal has come, for which the program has no listener of its own
 // All copies of this package give the process the same name, by which the agent knows which jobs crash together.
 const PROCESS_NAME = Symbol.for('fairlead.process');
 
@@ -36,12 +41,24 @@ async function work(capsule, handler, { signal, onError, middleware = [], ...opt
     setMaxListeners(0, signal); // any number of workers may stop with it
     signal.addEventListener('abort', stop);
   } else heed(worker);
+  working++;
+  unfinished.add(worker);
   try {
     await Promise.all([worker.run(), connect(port2, { ...settings, ackMemory })]);
   } finally {
     signal?.removeEventListener('abort', stop);
     unheed(worker);
+    working--;
+    for (const one of unfinished) if (one.isOver()) unfinished.delete(one);
+    if (mustExit && working === 0 && unfinished.size > 0) setTimeout(exitIfStuck, LAST_WORDS).unref();
   }
+}
+
+// exitIfStuck ends a process that an abandoned handler keeps alive, as with a request that never gets its response.
+function exitIfStuck() {
+  if (working > 0 || [...unfinished].every((worker) => worker.isOver())) return;
+  log('fairlead: exiting, because the workers have stopped, and an abandoned handler still runs');
+  process.exit();
 }
 
 function checked(capsule, { concurrency = 10, lease, socket, abandonAfter = 5000, helper = true, ...unknown }) {
@@ -68,7 +85,8 @@ function unheed(worker) {
 }
 
 // stopAll leaves the next signal, unless it is an echo, to Node, which ends the process.
-function stopAll() {
+function stopAll(signal) {
+  mustExit = process.listenerCount(signal) === 1;
   const ignore = () => {};
   for (const name of SIGNALS) {
     process.on(name, ignore);

@@ -101,7 +101,7 @@ class Worker {
   // alive answers a probe. Only now is it known which of the abandoned handlers hang, and which just waited for a blocked thread.
   alive() {
     this.watchdog.probedAt = Infinity;
-    const error = this.watchdog.error();
+    const error = this.watchdog.error(performance.now());
     if (error) this.stop(error);
     this.soon();
   }
@@ -112,6 +112,7 @@ class Worker {
     if (!this.stopped) this.report('stop');
     if (!this.stopped && problem) this.port.postMessage(['stop']); // so that jobs pause before their next step
     this.stopped = true;
+    this.watchdog.stoppingSince = Math.min(this.watchdog.stoppingSince, performance.now());
     this.problem ??= problem;
     this.stopping.abort();
     this.soon();
@@ -167,7 +168,8 @@ class Worker {
         this.revoke(job.token, overdue);
       }
       if (this.watchdog.abandons(job, now)) {
-        this.tell(new FairleadError('abandoned', `the handler of ${job} ignores its time limit and is abandoned`));
+        const fate = job.limit <= now ? 'its time limit and is abandoned' : 'its revocation and is abandoned, because the worker is stopping';
+        this.tell(new FairleadError('abandoned', `the handler of ${job} ignores ${fate}`));
         this.port.postMessage(['probe']);
       }
       if (job.progressed && !job.noProgress) this.extend(job);
@@ -176,10 +178,10 @@ class Worker {
     this.blocked = this.watchdog.blocked(now);
     if (this.blocked && this.helper && running.length > 0 && running.every((job) => job.revoked)) {
       // No error can be thrown in a thread that never returns to its event loop.
-      writeSync(2, `fairlead: killing the worker, because abandoned handlers still block it after their timeout: ${this.watchdog.names()}\n`);
+      writeSync(2, `fairlead: killing the worker, because abandoned handlers still block it: ${this.watchdog.names()}\n`);
       process.kill(process.pid, 'SIGKILL');
       exitMainThread(); // process 1 of a container survives that signal
-      this.stop(this.watchdog.error());
+      this.stop(this.watchdog.error(now));
       this.finish();
     }
   }

@@ -63,3 +63,16 @@ test('a later SIGTERM ends the process at once', async (t) => {
   t.after(() => clearInterval(again));
   assert.deepEqual(await once(worker, 'exit'), [null, 'SIGTERM']);
 });
+
+test('an abandoned handler does not keep a stopped process alive', { skip: !process.env.LONG_TESTS }, async (t) => {
+  const own = await new testing.FakeAgent().start();
+  own.publish('jobs', 'hangs', {});
+  const stuck = `require('fairlead').work('jobs', () => new Promise(() => setInterval(() => {}, 1000)), { abandonAfter: 100 }).then(() => console.log('returned'));`;
+  const worker = spawn(process.execPath, ['-e', stuck], { cwd: import.meta.dirname, stdio: ['ignore', 'pipe', 'ignore'] });
+  t.after(() => { worker.kill('SIGKILL'); return own.stop(); });
+  await own.until(() => own.running.size === 1);
+  await imported.cancel('jobs', (await imported.jobs('jobs').next()).value.seq);
+  worker.kill('SIGTERM');
+  const [[output], [code]] = await Promise.all([once(worker.stdout, 'data'), once(worker, 'exit')]);
+  assert.deepEqual([`${output}`, code], ['returned\n', 0]);
+});

@@ -14,7 +14,7 @@ from contextvars import Context
 from functools import partial
 from typing import Any, Callable, Dict, List, Optional, Tuple
 
-from . import offload, steps
+from . import offload, stacks, steps
 from .delivery import running_token
 from .held import Delivery, Listener
 from .messages import AsyncMessage, Message
@@ -62,6 +62,10 @@ class Crew:
         for token in list(self._messages):
             self.revoke(token, reason)
 
+    def locate(self, token: str) -> None:
+        if message := self._messages.get(token):
+            stacks.report(message, self._stack(token))
+
     def probe(self) -> None:
         self._listener.alive()
 
@@ -76,6 +80,10 @@ class Crew:
 
     def _interrupt(self, message: Message) -> None:
         message.revoked.set()
+
+    def _stack(self, token: str) -> str:
+        """Return the stack of a running handler, or "" if it is unknown. Any thread may ask."""
+        return ""
 
     def _finish(self, result: Settlement) -> None:
         del self._messages[result["token"]]
@@ -117,6 +125,7 @@ class Threads(Crew):
         super().__init__(handler)
         self._size = size
         self._given: queue.SimpleQueue[Optional[Tuple[Message, float]]] = queue.SimpleQueue()
+        self._threads: Dict[str, int] = {}  # of the running handlers, by token
 
     def start(self, listener: Listener) -> None:
         super().start(listener)
@@ -138,7 +147,13 @@ class Threads(Crew):
             del given  # an idle thread keeps no payload
 
     def _run(self, message: Message) -> Settlement:
-        return call(self._handler, message)
+        self._threads[message.token] = threading.get_ident()
+        result = call(self._handler, message)
+        del self._threads[message.token]
+        return result
+
+    def _stack(self, token: str) -> str:
+        return stacks.of_thread(self._threads.get(token))
 
 
 class Tasks(Crew):
@@ -154,6 +169,8 @@ class Tasks(Crew):
         offload.install(self._loop)
         self._ended = False
         self._tasks: Dict[str, asyncio.Task[None]] = {}  # the loop itself would forget them
+        self._offloads: Dict[str, offload.Offloads] = {}  # of the tasks that have begun
+        self._thread = threading.get_ident()
 
     def end(self) -> None:
         self._ended = True
@@ -176,6 +193,14 @@ class Tasks(Crew):
     def _interrupt(self, message: Message) -> None:
         self._in_loop(self._cancel, message)
 
+    def _stack(self, token: str) -> str:
+        task, offloads = self._tasks.get(token), self._offloads.get(token)
+        if task is None or offloads is None:
+            return ""
+        if getattr(task.get_coro(), "cr_running", False):  # it blocks the loop
+            return stacks.of_thread(self._thread)
+        return stacks.of_coroutine(task.get_coro()) + "".join(stacks.of_thread(call.thread) for call in offloads.calls.copy())
+
     def _cancel(self, message: Message) -> None:
         message.revoked.set()
         if message.revoked_reason == "timeout":
@@ -194,6 +219,7 @@ class Tasks(Crew):
 
     def _done(self, message: Message, _: object) -> None:
         del self._tasks[message.token]
+        self._offloads.pop(message.token, None)
         if message.token in self._messages:  # the task was cancelled before its first step
             self._finish(settlement(message, asyncio.CancelledError()))
 
@@ -201,7 +227,7 @@ class Tasks(Crew):
         """Settle within the task: the next one may block the loop before any callback runs."""
         if result := skipped(message, received):
             return self._finish(result)
-        offloads = offload.Offloads()
+        offloads = self._offloads[message.token] = offload.Offloads()
         offload.current.set(offloads)
         running_token.set(message.token)
         try:

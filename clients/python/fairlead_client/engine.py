@@ -101,7 +101,7 @@ class Engine:
         self._settlers: Dict[str, queue.SimpleQueue[Optional[Tuple[Held, Settlement]]]] = {}
         self._next_look = float("inf")
         self._over = False
-        self._watchdog = Watchdog(settings.concurrency, settings.abandon_after)
+        self._watchdog = Watchdog(settings.concurrency, settings.abandon_after, settings.cancel_grace)
 
     def run(self) -> None:
         """Work until stop is set and all that was taken is settled. Raise what the agent has against it."""
@@ -313,7 +313,10 @@ class Engine:
             for held, status in zip(due, statuses):
                 if status == "unavailable":
                     held.extend_at = now
-                elif status not in ("ok", "already_settled"):
+                elif status == "already_settled":
+                    if held.running:  # else the answer is about its own settlement
+                        self._revoke(held.token, "expired")
+                elif status != "ok":
                     self._revoke(held.token, status)
             if "unavailable" in statuses:
                 pause.take()
@@ -345,7 +348,7 @@ class Engine:
             # A time limit also ends a handler that has ignored an earlier revocation.
             if held.revoked == "timeout" or held.revoked and reason != "timeout":
                 return
-            held.revoked = reason
+            held.revoked, held.revoked_at = reason, now
             if reason == "timeout":
                 held.void = True
                 held.limit = now
@@ -362,6 +365,8 @@ class Engine:
             with self._changed:
                 running = [held for held in self._held.values() if held.running]
                 self._stalled = frozen or self._watchdog.blocked(now)
+                if self._stop.is_set():
+                    self._watchdog.stopping_since = now if frozen else min(self._watchdog.stopping_since, now)
                 if self._watchdog.pings(running, now):
                     self._crew.probe()
                 if running and not frozen and self._watchdog.stalls(now):
@@ -379,7 +384,11 @@ class Engine:
             held.void = True
             self._revoke(held.token, reason)
         if self._watchdog.abandons(held, now):
-            log.error("the handler of %r ignores its time limit and is abandoned", held)
+            if held.revoked == "timeout":
+                log.error("the handler of %r ignores its time limit and is abandoned", held)
+            else:
+                log.error("the handler of %r ignores its revocation and is abandoned, because the worker is stopping", held)
+            self._crew.locate(held.token)
             self._crew.probe()
             if error := self._watchdog.error():
                 self._error = error

@@ -31,6 +31,7 @@ class Settings(NamedTuple):
     process: str = ""  #: names the handlers' process, whose sessions crash together
     preferred: tuple[str, ...] = ()  #: capsules that are asked in this order, without waiting, before each pull from ``capsule``
     pid: int = 0  #: of the worker, because the engine may run in a helper process
+    cancel_grace: float = 0  #: how long the handlers' side waits before it interrupts a cancelled job
 
     def session_headers(self) -> dict[str, str]:
         """Tell the agent which process the session belongs to."""
@@ -49,6 +50,9 @@ class Handlers(Protocol):
 
     def revoke(self, token: str, reason: str) -> None:
         """Tell a handler to stop."""
+
+    def locate(self, token: str) -> None:
+        """Log the line at which an abandoned handler is stuck."""
 
     def probe(self) -> None:
         """Call the listener's ``alive`` as soon as code can run there."""
@@ -70,7 +74,7 @@ class Listener(Protocol):
 class Held:
     """A job in hand, and its lease. Times are of the monotonic clock."""
 
-    __slots__ = ("delivery", "extend_at", "lease", "limit", "progress", "revoked", "running", "token", "void")
+    __slots__ = ("delivery", "extend_at", "lease", "limit", "progress", "revoked", "revoked_at", "running", "token", "void")
 
     def __init__(self, delivery: dict[str, Any], lease: float, left: float, now: float) -> None:
         self.delivery = delivery
@@ -80,6 +84,7 @@ class Held:
         self.limit = now + moment(delivery["timeout_at"]).timestamp() - time.time() if "timeout_at" in delivery else math.inf
         self.running = True
         self.revoked = ""  # why
+        self.revoked_at = math.inf
         self.void = False  # an ack must not count: the handler was told to stop, and the agent may not know that
         self.progress = ""
 

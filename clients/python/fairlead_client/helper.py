@@ -36,6 +36,9 @@ class Parent(logging.Handler):
     def revoke(self, token: str, reason: str) -> None:
         self.outbox.put(("revoke", token, reason))
 
+    def locate(self, token: str) -> None:
+        self.outbox.put(("locate", token))
+
     def probe(self) -> None:
         self.outbox.put(("probe",))
 
@@ -54,7 +57,7 @@ class Parent(logging.Handler):
 
     def kill(self, names: str) -> None:
         """End a worker in which no error can be raised any more."""
-        print(f"fairlead: killing the worker, because abandoned handlers still block it after their timeout: {names}", file=sys.stderr, flush=True)
+        print(f"fairlead: killing the worker, because abandoned handlers still block it: {names}", file=sys.stderr, flush=True)
         os.kill(self.pid, signal.SIGRTMAX if self.pid == 1 else signal.SIGKILL)  # see driver._allow_kill
         os._exit(1)
 

@@ -30,6 +30,7 @@ class _Call(Future):  # type: ignore[type-arg] # Future is not generic at run ti
         self._function = function
         self.pool = pool
         self.given_up = False  # its task no longer waits for it
+        self.thread: int | None = None  # once it has begun
 
     def cancel(self) -> bool:
         self.given_up = True
@@ -37,6 +38,7 @@ class _Call(Future):  # type: ignore[type-arg] # Future is not generic at run ti
 
     def run(self) -> None:
         if self.set_running_or_notify_cancel():
+            self.thread = threading.get_ident()
             try:
                 self.set_result(self._function())
             except BaseException as raised:

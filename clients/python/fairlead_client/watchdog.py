@@ -1,4 +1,4 @@
-"""Decides what becomes of handlers that outlive their time limits. It has no clock and no threads."""
+"""Decides what becomes of handlers that outlive their time limits or their jobs. It has no clock and no threads."""
 
 from __future__ import annotations
 
@@ -23,9 +23,11 @@ STALL = 0.5
 class Watchdog:
     """Tracks abandoned handlers, and whether one of them blocks the whole process."""
 
-    def __init__(self, concurrency: int, grace: float) -> None:
+    def __init__(self, concurrency: int, grace: float, cancel_grace: float = 0) -> None:
         self._concurrency = concurrency
         self._grace = grace
+        self._cancel_grace = cancel_grace
+        self.stopping_since = math.inf
         self.abandoned: dict[str, Held] = {}
         self.probed_at = math.inf  # of the probe that is still unanswered
         self.pinged_at = math.inf  # of the routine probe that is still unanswered
@@ -41,11 +43,16 @@ class Watchdog:
 
     def abandons(self, held: Held, now: float) -> bool:
         """Abandon a running handler whose grace has just run out, and report whether it has."""
-        if not held.revoked or now < held.limit + self._grace or held.token in self.abandoned:
+        if not held.revoked or now < self._grace_begins(held) + self._grace or held.token in self.abandoned:
             return False
         self.abandoned[held.token] = held
         self.probed_at = min(self.probed_at, now)
         return True
+
+    def _grace_begins(self, held: Held) -> float:
+        """Return the job's time limit, or since when a stopping worker has been waiting for a job that is no longer its own."""
+        interrupted_at = held.revoked_at + (self._cancel_grace if held.revoked == "cancelled" else 0)
+        return min(held.limit, max(interrupted_at, self.stopping_since))
 
     def blocked(self, now: float) -> bool:
         """Report whether no code has run in the handlers' process since one of them was abandoned."""
@@ -67,6 +74,6 @@ class Watchdog:
 
     def error(self) -> FairleadError | None:
         """Return the error that ends the worker, if it has to end."""
-        if 2 * len(self.abandoned) < self._concurrency:
+        if 2 * sum(held.revoked == "timeout" for held in self.abandoned.values()) < self._concurrency:
             return None
         return FairleadError("abandoned", f"handlers that ignore their timeout fill half of the worker's slots: {self.names()}")

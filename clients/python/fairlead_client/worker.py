@@ -96,8 +96,12 @@ class Worker:
     def is_async(self) -> bool:
         return kinds.is_async(self.handler)
 
+    def _cancel_grace(self) -> float:
+        """Return the seconds after which a cancelled job is interrupted, or 0 for threads, which cannot be."""
+        return max(self.abandon_after, MIN_CANCEL_GRACE) if self.is_async or self.processes else 0
+
     def _crew(self) -> Crew:
-        cancel_grace = max(self.abandon_after, MIN_CANCEL_GRACE)
+        cancel_grace = self._cancel_grace()
         if self.is_async:
             return Tasks(orm.guarded_async(around_async(self.middleware, partial(steps.run_handler_async, self.handler))), cancel_grace)
         handler = orm.guarded(around(self.middleware, partial(steps.run_handler, partial(checked, self.handler))))
@@ -108,7 +112,7 @@ class Worker:
     def _driver(self, stop: threading.Event) -> Driver:
         path = configured(self.socket)
         settings = Settings(self.capsule, self.concurrency, self.lease, path, self.abandon_after, engine.HANG_UP, engine.FLUSH)
-        return Driver(settings, self._crew(), stop, helper=self.helper)
+        return Driver(settings._replace(cancel_grace=self._cancel_grace()), self._crew(), stop, helper=self.helper)
 
 
 def _function_of(handler: Any) -> Callable[[Any], Any]:

@@ -72,6 +72,21 @@ pool = sys.argv[1] == "pool"
 run(Worker("q", plain if pool else task, concurrency=1, processes=pool, abandon_after=0))
 """
 
+IGNORES_A_CANCEL = """
+import asyncio, sys, time
+from fairlead_client import work, worker
+
+worker.MIN_CANCEL_GRACE = 0
+
+def stuck():
+    print(flush=True)
+    time.sleep(600)
+
+@work("q", abandon_after=0.1)
+async def handle(message):
+    stuck() if sys.argv[1] == "loop" else await asyncio.to_thread(stuck)
+"""
+
 FORKS_BESIDE_A_LOG = """
 import io, logging, os, sys, threading
 from fairlead_client import work
@@ -126,7 +141,7 @@ class TestStuck(unittest.TestCase):
         self.addCleanup(self.agent.__exit__)
 
     def start(self, source, *arguments, **options):
-        script = subprocess.Popen([sys.executable, "-c", source, *arguments], stderr=subprocess.DEVNULL, **options)
+        script = subprocess.Popen([sys.executable, "-c", source, *arguments], **{"stderr": subprocess.DEVNULL, **options})
         self.addCleanup(script.__exit__, None, None, None)
         self.addCleanup(script.kill)
         return script
@@ -168,6 +183,17 @@ class TestStuck(unittest.TestCase):
                 self.assert_works()
                 script.terminate()
                 self.assertEqual(script.wait(PATIENCE), 0)
+
+    def test_a_stop_does_not_wait_for_a_cancelled_call_that_blocks(self):
+        for blocks, code in [("thread", 0), ("loop", -signal.SIGKILL)]:
+            with self.subTest(blocks):
+                stuck = fl.publish("q")
+                script = self.start(IGNORES_A_CANCEL, blocks, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+                script.stdout.readline()
+                fl.cancel("q", stuck.seq)
+                script.terminate()
+                self.assertIn(b", in stuck", script.communicate(timeout=PATIENCE)[1])
+                self.assertEqual(script.returncode, code)
 
     def test_the_pool_forks_while_a_thread_logs(self):
         self.start(FORKS_BESIDE_A_LOG)

@@ -25,7 +25,7 @@ const (
 	// needed because a background process may keep the pipes open.
 	pipeGrace = 2 * time.Second
 
-	// AbandonAfter is how long after a job's time limit the worker should give up on its command. A command that still
+	// AbandonAfter is how long after a job's revocation the worker should give up on its command. A command that still
 	// runs by then has survived SIGKILL, for example in uninterruptible I/O.
 	AbandonAfter = 2 * termGrace
 )

@@ -174,6 +174,41 @@ class Solo(EveryPool, World):
 
 
 @long
+class StuckTasks(World):
+    queues = {"celery": {"storage": {"type": "memory"}}}
+
+    def test_a_warm_shutdown_does_not_wait_for_a_cancelled_task(self):
+        pools = ("prefork", "threads", "solo", "gevent")
+        workers, stuck = {}, []
+        for pool in pools:  # each has one slot, so each gets one task
+            workers[pool] = self.worker(f"-P {pool} -c 1")
+            stuck.append(self.send("early", pool, gate="never"))
+            self.starts(1, pool)
+        for worker in workers.values():
+            worker.process.terminate()
+            worker.says("Warm shutdown")
+        for result in stuck:
+            self.admin("POST", "/v1/queues/celery/cancel", {"id": result.id})
+        self.assertEqual({pool: worker.wait() for pool, worker in workers.items()}, dict.fromkeys(pools, 0))
+        self.assertEqual([pool for pool in pools if "in wait_for\n" in workers[pool].said()], ["threads", "solo"])
+        self.assertEqual([result.state in ("REVOKED", "FAILURE") for result in stuck], [True] * len(pools))
+        self.drained()
+
+    def test_a_warm_shutdown_waits_for_a_lost_task_only_if_it_cannot_run_again(self):
+        worker = self.worker("-P threads -c 2")
+        self.send("late", "again", gate="never")
+        self.send("early", "once", gate="at last")
+        self.starts(2)
+        self.agent.kill()  # the next one does not have their jobs
+        type(self).start_agent()
+        worker.process.terminate()
+        worker.says("is abandoned")
+        self.open("at last")
+        self.assertEqual((worker.wait(), worker.said().count("is abandoned")), (0, 1))
+        self.assertEqual([note["label"] for note in self.notes("end")], ["once"])
+
+
+@long
 @unittest.skipIf(CELERY < (5, 7), "Celery treats all of these as plain crashes")
 class LostChildren(World):
     def test_a_job_ends_as_celery_judges_the_loss_of_its_process(self):

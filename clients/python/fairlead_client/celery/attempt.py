@@ -27,6 +27,7 @@ from __future__ import annotations
 
 import logging
 import signal
+import threading
 from contextlib import suppress
 from functools import partial
 from typing import Any, Callable
@@ -41,6 +42,7 @@ from celery.utils.time import maybe_iso8601, maybe_make_aware
 from celery.worker import state
 from kombu.utils.encoding import safe_repr
 
+from .. import stacks
 from ..failure import MAX_REASON, MAX_SUMMARY, cut
 from .errors import Unavailable
 from .feed import Job
@@ -71,6 +73,7 @@ class Attempt:
         self._raised = False  # the task itself has raised, and not the pool
         self._events: set[str] = set()  # the types that the request has announced
         self._killed = False  # at the queue's timeout
+        self._thread: int | None = None  # the one in which the pool has confirmed it
         for name in HOOKS:
             setattr(request, name, partial(getattr(self, f"_{name}"), getattr(request, name)))
         job.on_revoked = self._interrupt
@@ -88,6 +91,23 @@ class Attempt:
             self._claim()
             self._job.give_back("its worker stopped")
             self._forget(self)
+
+    def is_dispensable(self) -> bool:
+        """Report whether the task runs although its job is revoked, and whether nothing is lost if it is cut off.
+
+        A task without ``acks_late`` runs at most once. So if only its lease is gone, this run is its only chance.
+        """
+        reason = self._job.message.revoked_reason
+        return self.started and bool(reason) and (reason in ("cancelled", "timeout") or bool(self._request.task.acks_late))
+
+    def report_stuck(self) -> None:
+        log.error("Task %s ignores its revocation and is abandoned, because the worker is stopping", self._request.humaninfo())
+        if not self._pool.uses_semaphore:  # else it runs in another process
+            stacks.report(self._request.humaninfo(), stacks.of_thread(self._thread))
+
+    def kill(self) -> None:
+        """Kill the child process that runs the task."""
+        self._pool.terminate_job(self._request.worker_pid, signal.SIGKILL)
 
     # ---- the request's methods ----
 
@@ -112,7 +132,7 @@ class Attempt:
         return result
 
     def _on_accepted(self, on_accepted: Callable[..., Any], *args: Any, **kwargs: Any) -> None:
-        self.started = True
+        self.started, self._thread = True, threading.get_ident()
         on_accepted(*args, **kwargs)
         if self._job.message.revoked_reason:
             self._interrupt()

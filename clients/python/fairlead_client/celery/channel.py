@@ -302,11 +302,15 @@ class Channel(virtual.Channel):
             if self.owner is None:
                 job.feed.flush()
 
+    def flush(self) -> None:
+        """Wait until the agent has the settlements of the stopped feeds that hold nothing more."""
+        for feed in self._stopped:
+            feed.flush()
+
     def close(self) -> None:
         if not self.closed:
             for consumer_tag in list(self._queues_by_tag):
                 self.basic_cancel(consumer_tag)
             self.basic_recover(requeue=True)
-            for feed in self._stopped:
-                feed.flush()
+            self.flush()
         super().close()

@@ -23,6 +23,7 @@ from .errors import Unavailable, translated
 from .feed import Demand, Job
 from .grace import delay_in_grace
 from .options import Options, check_backend
+from .stuck import StuckTasks
 from .tenants import picker
 from .transport import Transport
 
@@ -51,6 +52,7 @@ class Step(bootsteps.StartStopStep):
         self._checked: set[str] = set()  # at the start
         self._attempts: set[Attempt] = set()
         self._stopping = False
+        self._stuck = StuckTasks(self._attempts.copy, lambda: self._channel.flush())
 
     def include_if(self, consumer: Any) -> bool:
         return isinstance(consumer.conninfo.transport, Transport)
@@ -60,6 +62,7 @@ class Step(bootsteps.StartStopStep):
         self._channel.owner = self
         if not self._checked:
             self._check_setup()
+        self._stuck.start(forks=self._forks())
         signals.task_received.connect(self._on_received, sender=consumer)
         signals.worker_shutting_down.connect(self._on_shutting_down)
         consumer.close = self._before_close  # the worker calls it, if it is there, before it stops any step
@@ -75,6 +78,7 @@ class Step(bootsteps.StartStopStep):
 
     def shutdown(self, consumer: Any) -> None:
         """Settle what the pool has left unfinished. The channel closes afterwards, and waits for the agent's answer."""
+        self._stuck.end()
         signals.task_received.disconnect(self._on_received, sender=consumer)
         signals.worker_shutting_down.disconnect(self._on_shutting_down)
         for attempt in list(self._attempts):
@@ -178,6 +182,7 @@ class Step(bootsteps.StartStopStep):
         """Stop pulling at the signal: in a solo worker the loop only notices it after the running task."""
         self._stopping = True
         self._channel.stop_feed()
+        self._stuck.begin()
 
     def _before_close(self) -> None:
         """Let the child processes confirm their tasks. The pool forgets unconfirmed ones when it stops, although they may run."""

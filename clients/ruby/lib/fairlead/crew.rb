@@ -19,6 +19,7 @@ module Fairlead
       @pid = Process.pid
       @lock = Mutex.new
       @messages = {}
+      @threads = {}
     end
 
     # Starts jobs that the engine received at this Unix time.
@@ -34,6 +35,11 @@ module Fairlead
       @lock.synchronize { @messages[token] }&.revoke(reason)
     end
 
+    # Returns where a running handler is, the innermost call first.
+    def backtrace(token)
+      @lock.synchronize { @threads[token] }&.backtrace || []
+    end
+
     def revoke_all(reason)
       @lock.synchronize { @messages.values }.reject(&:revoked?).each { |message| message.revoke(reason) }
     end
@@ -41,6 +47,7 @@ module Fairlead
     private
 
     def work(message, received)
+      @lock.synchronize { @threads[message.token] = Thread.current }
       settlement = skipped(message, received) || @worker.attempt(message)
     ensure
       # When the process ends, Ruby kills this thread. The job is then lost with its session, which is not a failure of its own.
@@ -61,7 +68,10 @@ module Fairlead
     end
 
     def finish(message, settlement)
-      @lock.synchronize { @messages.delete(message.token) }
+      @lock.synchronize do
+        @messages.delete(message.token)
+        @threads.delete(message.token)
+      end
       @engine.tell(:stop) if @worker.stopping? # the free slot must not overtake the stop
       @engine.tell(:ended, settlement)
     end

@@ -49,7 +49,7 @@ module Fairlead
     # Ends a worker in which no error can be raised any more. A container's first process gets only the signals that it handles, and
     # Ruby handles SIGSEGV without its lock.
     def kill_worker(names)
-      $stderr.write("fairlead: killing the worker, because abandoned handlers still block it after their timeout: #{names}\n")
+      $stderr.write("fairlead: killing the worker, because abandoned handlers still block it: #{names}\n")
     ensure
       Process.kill(@pid == 1 ? "SEGV" : "KILL", @pid)
       exit!(1)

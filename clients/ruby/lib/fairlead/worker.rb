@@ -25,9 +25,9 @@ module Fairlead
     # Instead of a block, +handlers+ is a hash with one handler for each kind of job: see Kinds.
     #
     # +lease+ is how soon others get the jobs of a frozen worker; by default the capsule says. A handler that still runs +abandon_after+
-    # past its time limit is abandoned. Each +middleware+ responds to call(message) and yields, the first outermost. With +slots+, the
-    # worker declares its concurrency, and that many jobs run unless the agent's configuration sets a limit. Without +helper+, threads of
-    # this process extend the leases.
+    # past its time limit is abandoned, and a stopping worker waits as long for any revoked job. Each +middleware+ responds to
+    # call(message) and yields, the first outermost. With +slots+, the worker declares its concurrency, and that many jobs run unless the
+    # agent's configuration sets a limit. Without +helper+, threads of this process extend the leases.
     def initialize(capsule, handlers = nil, concurrency: 10, lease: nil, socket: nil, abandon_after: 5, middleware: [], slots: true,
                    helper: true, **kinds, &handler)
       @capsule = capsule.to_s
@@ -126,6 +126,7 @@ module Fairlead
         in [:deliver, deliveries, received] then crew.deliver(deliveries, received)
         in [:revoke, token, reason] then crew.revoke(token, reason)
         in [:log, level, text] then Fairlead.logger.public_send(level, text)
+        in [:abandoned, token, text] then Fairlead.logger.error([text, *crew.backtrace(token)].join("\n\tfrom "))
         in [:probe] then engine.tell(:alive)
         in [:stop] then engine.tell(:stop)
         in [:stopping] then @stopping = true

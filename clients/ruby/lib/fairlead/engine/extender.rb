@@ -43,12 +43,18 @@ module Fairlead
         statuses = @courier.ask(extensions)
         extensions.zip(statuses) do |extension, status|
           case status
-          when "ok", "already_settled" then next
+          when "ok" then next
+          when "already_settled" then ended_elsewhere(extension[:token])
           when "unavailable" then @state.change { @state.held[extension[:token]]&.extend_at = 0.0 }
           else @state.revoke(extension[:token], status)
           end
         end
         statuses.include?("unavailable") ? @pause.take : @pause.reset
+      end
+
+      # If the handler has ended, the status is about its own settlement.
+      def ended_elsewhere(token)
+        @state.change { @state.revoke(token, "expired") if @state.held[token]&.running }
       end
     end
   end

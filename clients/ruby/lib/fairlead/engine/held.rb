@@ -9,7 +9,7 @@ module Fairlead
     class Held
       LIMIT_SLACK = 0.25 # seconds around a time limit in which the agent's own revocation is expected
 
-      attr_reader :token, :queue, :lease, :session, :revoked
+      attr_reader :token, :queue, :lease, :session, :revoked, :revoked_at
       attr_accessor :running, :abandoned, :extend_at, :limit, :progress
 
       # Set when an ack must not count: the handler was told to stop, and the agent may not know that.
@@ -34,6 +34,7 @@ module Fairlead
         return false if revoked == "timeout" || (revoked && reason != "timeout")
 
         @revoked = reason
+        @revoked_at = now
         if reason == "timeout"
           @void = true
           @limit = now

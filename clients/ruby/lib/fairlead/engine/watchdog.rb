@@ -4,7 +4,7 @@ require_relative "held"
 
 module Fairlead
   class Engine
-    # Enforces time limits, abandons the handlers that outlive them, and notices when the worker's process cannot run.
+    # Enforces time limits, abandons the handlers that outlive them or hold up a stop, and notices when the worker's process cannot run.
     class Watchdog
       TICK = 0.25
       MIN_ABSENCE = 30.0 # the least seconds without an agent after which jobs are presumed lost: the default ack_wait
@@ -16,6 +16,7 @@ module Fairlead
         @state = state
         @reporter = reporter
         @helper = helper
+        @stopping_since = nil
       end
 
       def run
@@ -32,11 +33,13 @@ module Fairlead
       # A handler's grace begins when it can run again.
       def wait_for_thaw(now)
         @state.stalled = true
+        @stopping_since = nil
         @state.running.each { |job| job.limit = [job.limit, now].max }
       end
 
       def inspect_jobs(now)
         running = @state.running
+        @stopping_since ||= now if @state.stopping?
         ping(now) if running.any? { |job| job.limit.finite? } # only those can time out because a neighbour blocks
         running.each { |job| check(job, now) }
         @state.stalled = !@state.probed_at.nil? && now > @state.probed_at + [@settings.abandon_after, MIN_PROBE].max
@@ -54,7 +57,12 @@ module Fairlead
           job.void = true
           @state.revoke(job.token, reason)
         end
-        abandon(job, now) if job.revoked && !job.abandoned && now >= job.limit + @settings.abandon_after
+        abandon(job, now) if job.revoked && !job.abandoned && now >= grace_begins(job) + @settings.abandon_after
+      end
+
+      # Returns the job's time limit, or since when a stopping worker has been waiting for a job that is no longer its own.
+      def grace_begins(job)
+        @stopping_since ? [job.limit, [job.revoked_at, @stopping_since].max].min : job.limit
       end
 
       # Returns why a running job must be revoked although the agent has not said so, or nil.
@@ -66,10 +74,11 @@ module Fairlead
 
       def abandon(job, now)
         job.abandoned = true
-        @state.log(:error, "the handler of #{job} ignores its time limit and is abandoned")
+        fate = job.revoked == "timeout" ? "its time limit and is abandoned" : "its revocation and is abandoned, because the worker is stopping"
+        @state.post(:abandoned, job.token, "the handler of #{job} ignores #{fate}")
         @state.probed_at ||= now
         @state.post(:probe)
-        return if 2 * abandoned.size < @settings.concurrency
+        return if 2 * abandoned.count { |one| one.revoked == "timeout" } < @settings.concurrency
 
         @state.stop(Error.new("abandoned", "handlers that ignore their timeout fill half of the worker's slots: #{abandoned.join(", ")}"))
       end
