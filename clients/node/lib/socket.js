@@ -4,13 +4,14 @@ const http = builtin('node:http');
 const { discover } = require('./discovery.js');
 const { FairleadError } = require('./errors.js');
 const { BareCalls, LAST_WORDS } = require('./bare-calls.js');
+const { HttpCalls } = require('./http-calls.js');
 
 // The agent closes a connection that idles for five minutes. These are given up before, so that no request meets that. An agent that is asked
 // answers within 30 s, and pings sessions every 15 s: one that is silent for longer than this stands still.
 const idle = { keepAlive: true, timeout: 60_000 };
 // Pulls wait on their connections, and publishers must not wait for those. An agent takes 1024 connections.
 const short = { ...idle, maxSockets: 64 };
-const pools = { work: new http.Agent(idle), pull: new BareCalls({ ...idle, maxSockets: Infinity }), publish: new BareCalls(short), traced: new http.Agent(short) };
+const pools = { work: new HttpCalls(idle), pull: new BareCalls({ ...idle, maxSockets: Infinity }), publish: new BareCalls(short), traced: new HttpCalls(short) };
 
 // pathOf returns the path in an address: unix:///path or just a path. Without an address it is '', and each request looks for the agent.
 function pathOf(address = process.env.FAIRLEAD_SOCKET || '') {
@@ -29,7 +30,7 @@ const duration = (ms) => {
 async function open(configured, { pool = pools.work, body, sent, endless = false, hangUp = false, ...options }) {
   const socketPath = configured || discover();
   const answer = await new Promise((resolve, reject) => {
-    const request = http.request({ socketPath, agent: pool, timeout: pool.options.timeout, ...options, signal: hangUp ? undefined : options.signal });
+    const request = pool.request(socketPath, { ...options, signal: hangUp ? undefined : options.signal }, endless);
     if (hangUp) hangUpAt(options.signal, request);
     request.on('response', resolve);
     request.on('timeout', () => request.destroy(new Error(`it was silent for ${pool.options.timeout} ms`)));
@@ -110,6 +111,7 @@ function refused(socketPath, status, body) {
 }
 
 function lost(socketPath, cause) {
+  if (cause instanceof FairleadError) return cause;
   const [code, what] = cause.syscall !== 'connect' ? ['outcome_unknown', `the agent did not respond: ${cause.message}`]
     : cause.code === 'EACCES' ? ['forbidden', "this user may not open the socket: check listen.mode in the agent's configuration"]
       : ['no_agent', `no agent answers here (${cause.code}): start one (fairlead run --dev), or set FAIRLEAD_SOCKET to its socket`];
