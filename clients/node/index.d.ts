@@ -331,7 +331,10 @@ export interface LookupOptions extends CallOptions {
   payload?: boolean;
 }
 
-/** A sequence number, what {@link publish} resolved with, or `{ id, key }`: the newest job with that id. */
+/**
+ * A sequence number, what {@link publish} resolved with, or `{ id, key }`: the newest job with that id. Every member must match, so
+ * `{ seq, key }` does not find another tenant's job.
+ */
 export type JobRef = number | ({ seq?: number } & Pick<PublishOptions, 'id' | 'key'>);
 
 /**

@@ -6,16 +6,16 @@ const { tmpdir } = builtin('node:os');
 const { join } = builtin('node:path');
 const { setTimeout, unixNow } = require('./lib/clock.js');
 const { FairleadError } = require('./lib/errors.js');
-const { History, trimId } = require('./lib/fake-history.js');
+const { History } = require('./lib/fake-history.js');
 const { readEvent } = require('./lib/fake-events.js');
 const { readLock } = require('./lib/fake-locks.js');
 const { FakeSchedules } = require('./lib/fake-schedules.js');
 const { frame } = require('./lib/frames.js');
-const { ENDED } = require('./lib/lookup.js');
+const { ENDED, reference } = require('./lib/lookup.js');
 const { MAX_COST, Message } = require('./lib/message.js');
 const { payload } = require('./lib/publish.js');
-const { recipient, signal } = require('./lib/signalling.js');
-const { milliseconds } = require('./lib/values.js');
+const { signal } = require('./lib/signalling.js');
+const { milliseconds, trimId } = require('./lib/values.js');
 const { work } = require('./lib/work.js');
 
 const LEVELS = ['high', 'medium', 'low'];
@@ -67,10 +67,10 @@ class FakeAgent {
 
   get charges() { return [...this.#charges.values()]; }
 
-  async signal(queue, name, value, to) { return signal(queue, name, value, { ...recipient(to), socket: this.address }); }
+  async signal(queue, name, value, to) { return signal(queue, name, value, { ...reference(queue, to), socket: this.address }); }
 
   timeOut(queue, name, job) {
-    this.#history.recipient(queue, recipient(job)).steps.endWait(name, 'null', this.maxStepBytes);
+    this.#history.recipient(queue, reference(queue, job)).steps.endWait(name, 'null', this.maxStepBytes);
     this.#changed();
   }
 
@@ -239,9 +239,9 @@ class FakeAgent {
     return query.seq ? jobs[0] : { jobs };
   }
 
-  #cancel(queue, reference) {
+  #cancel(queue, named) {
     const counts = { waiting: 0, running: 0 };
-    for (const entry of this.#history.find(queue, reference.seq ? reference : { key: '', ...reference })) {
+    for (const entry of this.#history.find(queue, named.seq ? named : { key: '', ...named })) {
       if (ENDED.has(entry.state)) continue;
       counts[entry.state]++;
       this.#withdraw(entry, 'cancelled');

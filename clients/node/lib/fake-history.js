@@ -4,7 +4,7 @@ const { unixNow } = require('./clock.js');
 const { FairleadError } = require('./errors.js');
 const { FakeSteps } = require('./fake-steps.js');
 const { ENDED } = require('./lookup.js');
-const { milliseconds } = require('./values.js');
+const { milliseconds, trimId } = require('./values.js');
 
 const STATES = ['delayed', 'waiting', 'running', 'retrying', ...ENDED];
 
@@ -17,12 +17,6 @@ const STATES = ['delayed', 'waiting', 'running', 'retrying', ...ENDED];
  * @type {(entry: { state: string, pause?: string }) => string}
  */
 const shownState = ({ state, pause }) => (pause && state === 'waiting' ? 'retrying' : state);
-
-/**
- * Removes the spaces and tabs around an id, as an agent does.
- * @type {(id: string) => string}
- */
-const trimId = (id) => id.replace(/^[ \t]+|[ \t]+$/g, '');
 
 class History {
   /** @type {Map<number, Entry>} */
@@ -119,4 +113,4 @@ class History {
   }
 }
 
-module.exports = { History, trimId };
+module.exports = { History };

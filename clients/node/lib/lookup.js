@@ -3,7 +3,7 @@
 const { performance, sleep } = require('./clock.js');
 const { FairleadError } = require('./errors.js');
 const { call, duration, pathOf, pools, queuePath } = require('./socket.js');
-const { bytesOf, milliseconds, refuseOptions, text } = require('./values.js');
+const { bytesOf, milliseconds, refuseOptions, text, trimId } = require('./values.js');
 const { ask } = require('./waits.js');
 
 /** @typedef {import('../index.js').Job} Job */
@@ -16,7 +16,8 @@ const SHORTEST_ROUND = 500; // ms between requests that come back early
 /** @type {typeof import('../index.js').job} */
 async function job(queue, ref, { payload, socket, ...unknown } = {}) {
   refuseOptions('job', unknown);
-  return readJob(await lookUp(queue, { ...reference(ref), ...given({ payload: payload || undefined }) }, socket));
+  const named = reference(queue, ref);
+  return matching(named, readJob(await lookUp(queue, { ...selector(named), ...given({ payload: payload || undefined }) }, socket)));
 }
 
 /** @type {typeof import('../index.js').jobs} */
@@ -35,7 +36,7 @@ async function wait(queue, ref, { timeout, signal, socket, ...unknown } = {}) {
   refuseOptions('wait', unknown);
   const end = performance.now() + milliseconds(timeout ?? Infinity);
   if (Number.isNaN(end)) throw new TypeError(`timeout is ${timeout}: write milliseconds, or text such as '5m'`);
-  let query = reference(ref);
+  let named = reference(queue, ref);
   /** @type {Job | undefined} */
   let found;
   let failure;
@@ -43,10 +44,11 @@ async function wait(queue, ref, { timeout, signal, socket, ...unknown } = {}) {
     const asked = performance.now();
     // The first round only finds the job, so that later ones stay with it.
     const first = !found;
+    const query = selector(named);
     const round = first ? query : { ...query, wait: duration(Math.max(Math.min(end - asked, LONGEST_REQUEST), 0)) };
     try {
-      found = readJob(await ask(queue, round, { socket, signal }, () => lookUp(queue, round, socket, signal)));
-      if (first) query = reference(found);
+      found = matching(named, readJob(await ask(queue, round, { socket, signal }, () => lookUp(queue, round, socket, signal))));
+      if (first) named = selector(reference(queue, found));
       failure = undefined;
     } catch (error) {
       if (!(error instanceof FairleadError) || signal?.aborted || error.code === 'forbidden' || Number(error.status) < 500) throw error;
@@ -64,8 +66,16 @@ async function wait(queue, ref, { timeout, signal, socket, ...unknown } = {}) {
 /** @type {typeof import('../index.js').cancel} */
 async function cancel(queue, ref, { socket, ...unknown } = {}) {
   refuseOptions('cancel', unknown);
-  const query = reference(ref);
-  const body = JSON.stringify(query.seq ? { seq: Number(query.seq) } : query);
+  let named;
+  try {
+    named = reference(queue, ref);
+    // The agent cancels by a seq alone. A job's key and id never change, so a lookup can check them first.
+    if (named.seq && ('key' in named || 'id' in named)) await job(queue, named, { socket });
+  } catch (error) {
+    if (error instanceof FairleadError && error.code === 'unknown_job') return false;
+    throw error;
+  }
+  const body = JSON.stringify(named.seq ? { seq: Number(named.seq) } : named);
   const { waiting, running } = JSON.parse(await call(pathOf(socket), { pool: pools.publish, method: 'POST', path: `${queuePath(queue)}/jobs/cancel`, body }));
   return waiting + running > 0;
 }
@@ -81,12 +91,34 @@ const given = (options) => Object.fromEntries(
   Object.entries(options).filter(([, value]) => value !== undefined && value !== null).map(([name, value]) => [name, text(value, name)]),
 );
 
-/** @type {(ref: import('../index.js').JobRef) => Query} */
-function reference(ref) {
-  const { seq, id, key } = typeof ref === 'object' ? { ...ref } : { seq: ref };
-  if (/^[1-9]\d*$/.test(`${seq}`)) return given({ seq });
+/** @type {(message: string) => FairleadError} */
+const unknownJob = (message) => new FairleadError('unknown_job', message, { status: 404 });
+
+/**
+ * Returns the seq, id and key that a reference has. A receipt, a job and a message also have a queue, and name no job in any other.
+ * @type {(queue: string, ref: import('../index.js').JobRef) => Query}
+ */
+function reference(queue, ref) {
+  const { seq, id, key, queue: own } = Object(typeof ref === 'object' ? ref : { seq: ref });
+  if (own && `${own}` !== `${queue}`) throw unknownJob(`the reference names a job of queue ${own}, not of ${queue}`);
+  if (/^[1-9]\d*$/.test(`${seq}`)) return given({ seq, id: id === '' ? undefined : id, key });
   if (!seq && (id ?? '') !== '') return given({ id, key });
   throw new TypeError('name a job either by its seq (1 or more) or by { id, key }; a delayed job has no seq yet');
+}
+
+/**
+ * Returns the members of a reference that the agent takes in a lookup. `matching` checks the others.
+ * @type {(named: Query) => Query}
+ */
+const selector = (named) => (named.seq ? { seq: named.seq } : named);
+
+/**
+ * Returns the job that a seq has selected, unless its key or id differs from the reference's. Sequences are easy to guess.
+ * @type {(named: Query, found: Job) => Job}
+ */
+function matching({ seq, id, key }, found) {
+  if (!seq || ((key === undefined || key === found.key) && (id === undefined || trimId(id) === (found.id ?? '')))) return found;
+  throw unknownJob(`queue ${found.queue} has no job ${seq} with this key and id`);
 }
 
 /** @type {(queue: string, query: Query, socket?: string, signal?: AbortSignal) => Promise<any>} */
@@ -105,7 +137,7 @@ async function lookUp(queue, query, socket, signal) {
   const answer = await get(queue, query, socket, signal);
   const found = query.seq ? answer : answer.jobs[0];
   if (found) return found;
-  throw new FairleadError('unknown_job', `no job has the id ${JSON.stringify(query.id)}: ${answer.note ?? 'check the id and the key'}`, { status: 404 });
+  throw unknownJob(`no job has the id ${JSON.stringify(query.id)}: ${answer.note ?? 'check the id and the key'}`);
 }
 
 /** @type {(answer: any) => Job} */
@@ -126,4 +158,4 @@ const rename = (answer) => Object.fromEntries(Object.entries(answer).map(([name,
   /(^|_)(at|until)$/.test(name) ? new Date(value) : value,
 ]));
 
-module.exports = { ENDED, cancel, given, job, jobs, purge, reference, wait };
+module.exports = { ENDED, cancel, job, jobs, purge, reference, wait };

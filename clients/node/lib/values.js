@@ -108,6 +108,12 @@ function metadata(options) {
   return fields;
 }
 
+/**
+ * Removes the spaces and tabs around an id, as an agent does.
+ * @type {(id: string) => string}
+ */
+const trimId = (id) => id.replace(/^[ \t]+|[ \t]+$/g, '');
+
 /** @type {(call: string, unknown: object) => void} */
 function refuseOptions(call, unknown) {
   const [name] = Object.keys(unknown);
@@ -132,4 +138,4 @@ function wholeCost(name, cost) {
   throw new RangeError(`${name} is ${inspect(cost)}: write a number from 0 to ${MAX_COST}`);
 }
 
-module.exports = { MAX_COST, bytesOf, metadata, milliseconds, refuseOptions, span, text, wholeCost };
+module.exports = { MAX_COST, bytesOf, metadata, milliseconds, refuseOptions, span, text, trimId, wholeCost };

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { afterEach, beforeEach, test } from 'node:test';
-import { cancel, job, jobs, publish, publishBatch, Snooze, wait } from 'fairlead';
+import { cancel, defineJob, job, jobs, publish, publishBatch, signal, Snooze, wait } from 'fairlead';
 import { FakeAgent, message } from 'fairlead/testing';
 
 let agent;
@@ -127,4 +127,25 @@ test('cancel reports that it has found a running job', async () => {
   let found;
   await agent.work('q', async () => { found = await cancel('q', seq); });
   assert.deepEqual([found, (await job('q', seq)).state], [true, 'cancelled']);
+});
+
+test('every member of a reference must match its job', async () => {
+  const published = await publish('q', 'x', { key: 'acme', id: 'd17' });
+  const { seq } = published;
+  const definition = defineJob('q', 'k');
+  for (const wrong of [{ seq, key: 'globex' }, { seq, key: '' }, { seq, id: 'd18' }, { seq, key: 'acme', id: 'd18' }, { ...published, queue: 'other' }, { queue: 'other', key: 'acme', id: 'd17' }]) {
+    const notFound = { code: 'unknown_job', status: 404, message: /^(?!.*acme)/ };
+    await assert.rejects(job('q', wrong, { payload: true }), notFound);
+    await assert.rejects(definition.result(wrong, { timeout: 0 }), notFound);
+    await assert.rejects(signal('q', 'go', true, wrong), notFound);
+    await assert.rejects(agent.signal('q', 'go', true, wrong), notFound);
+    assert.throws(() => agent.timeOut('q', 'go', wrong), notFound);
+    await Promise.all(Array.from({ length: 20 }, () => assert.rejects(wait('q', wrong, { timeout: 0 }), notFound))); // some share a connection
+    assert.equal(await cancel('q', wrong), false);
+  }
+  for (const right of [published, await job('q', seq), { seq, key: 'acme', id: ' d17 ' }, { seq, key: undefined, id: '' }]) {
+    assert.equal((await wait('q', right, { timeout: 0 })).state, 'waiting');
+    assert.equal((await signal('q', 'go', true, right)).seq, seq);
+  }
+  assert.equal(await cancel('q', { ...published, id: 'd17' }), true);
 });
