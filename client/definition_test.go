@@ -200,3 +200,30 @@ func TestAFakeGetsThePublishesOfItsTest(t *testing.T) {
 		t.Errorf("after the fakes have stopped: %v", err)
 	}
 }
+
+func TestAStepThatLosesItsValueRejectsTheJob(t *testing.T) {
+	for says, value := range map[string]any{"id: the number arrives rounded": int64(1<<53 + 1), "id: the string is not valid UTF-8": "a\xffb"} {
+		agent := clienttest.New(t)
+		agent.MaxAttempts = 3
+		agent.Put(0, "acme", "x")
+		c := client.New(agent.Socket)
+		defer c.Close()
+		var runs, returns int
+		err := c.Work(t.Context(), "default", 1, func(ctx context.Context, m *client.Message) error {
+			if _, err := client.Step(ctx, m, "s", func(context.Context) (map[string]any, error) {
+				runs++
+				return map[string]any{"id": value}, nil
+			}); err == nil {
+				returns++
+			}
+			return nil
+		}, client.UntilEmpty())
+		job, lookupErr := c.Job(t.Context(), "default", client.JobRef{Seq: 1})
+		if err := errors.Join(err, lookupErr); err != nil {
+			t.Fatal(err)
+		}
+		if job.Reason != "rejected" || runs != 1 || returns != 0 || len(job.Steps) > 0 || !strings.Contains(job.Attempts[0].Error, says) {
+			t.Errorf("%s: the step ran %d times and returned %d values: %+v", says, runs, returns, job)
+		}
+	}
+}

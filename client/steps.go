@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"reflect"
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
@@ -29,8 +30,9 @@ var ErrPaused = errors.New("the job paused")
 //
 // The attempt fails, whatever the handler returns, if a name is used twice in one run, if f calls Step or Sleep, or if
 // the value cannot be encoded, stored or decoded. The job is rejected if it exceeds [api.MaxSteps], [api.MaxStepName],
-// [api.MaxStepValue] or the queue's steps.max_bytes. While the agent or NATS is unavailable, Step keeps trying until
-// the job is revoked, even if ctx ends.
+// [api.MaxStepValue] or the queue's steps.max_bytes. It is also rejected if JSON would round an integer inside an
+// interface, or change a string that is not UTF-8. While the agent or NATS is unavailable, Step keeps trying until the
+// job is revoked, even if ctx ends.
 //
 // For a Message that was created outside Work, as in a test, Step calls f and stores nothing.
 func Step[T any](ctx context.Context, m *Message, name string, f func(context.Context) (T, error)) (T, error) {
@@ -126,13 +128,17 @@ func ShouldGiveWay(ctx context.Context, m *Message) bool {
 }
 
 // encodeStep returns the value of a step as JSON. It rejects a value that is too large, because the agent may close
-// the connection before such a request is complete.
+// the connection before such a request is complete. It also rejects a value that JSON would change, because the handler
+// must not go on with it, and a retry would only repeat the step's work.
 func encodeStep(name string, value any) ([]byte, error) {
 	var buffer bytes.Buffer
 	encoder := json.NewEncoder(&buffer)
 	encoder.SetEscapeHTML(false) // the escapes would count towards the limits
 	if err := encoder.Encode(value); err != nil {
 		return nil, fmt.Errorf("client: the value of step %q cannot be encoded as JSON: %w", name, err)
+	}
+	if loss := (lossCheck{}).find(reflect.ValueOf(value)); loss != nil {
+		return nil, Reject(fmt.Errorf("client: the value of step %q does not read back as it was: %w", name, loss))
 	}
 	text := bytes.TrimSpace(buffer.Bytes())
 	if len(text) > api.MaxStepValue {

@@ -9,7 +9,7 @@ from typing import Annotated, Any, Optional, Union
 from uuid import uuid4
 
 import pydantic
-from fairlead_client import FairleadError, define_job
+from fairlead_client import FairleadError, Reject, define_job
 from fairlead_client.testing import FakeAgent, message
 from pydantic import AliasChoices, AliasPath, BaseModel, Field, RootModel, SecretStr, computed_field, create_model
 
@@ -97,9 +97,9 @@ class TestPydantic(unittest.TestCase):
             with self.subTest(annotation), FakeAgent():
                 with self.assertRaisesRegex(FairleadError, "invalid_payload.* part") as raised:
                     define_job("q", "k", input=model).publish(model(part=value))
-                with self.assertLogs("fairlead_client", "WARNING") as logs:
+                with self.assertRaisesRegex(Reject, "step 's'.* part") as rejected:
                     message().step("s", partial(model, part=value), type=model)
-                self.assertNotIn("abc", f"{raised.exception} {logs.output}")
+                self.assertNotIn("abc", f"{raised.exception} {rejected.exception}")
 
     def test_a_stamp_and_a_first_conversion_are_accepted(self):
         for annotation, value in (

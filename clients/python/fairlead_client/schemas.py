@@ -17,6 +17,7 @@ from typing import Any, Callable, Literal, get_args, get_origin, get_type_hints
 from uuid import UUID
 
 from . import models
+from .errors import Reject
 from .reports import encode
 from .round_trip import UNIONS, Change, union_members, worst_change
 
@@ -46,9 +47,14 @@ class Schema:
             raise _invalid(change.path, change.problem)
         return text
 
-    def write_result(self, value: Any, name: str) -> str:
-        """Return the result of finished work as JSON, or raise a ValueError if it is invalid. A change is only logged, under ``name``."""
+    def write_result(self, value: Any, name: str, *, reject_loss: bool = False) -> str:
+        """Return the result of finished work as JSON, or raise a ValueError if it is invalid. A change is only logged, under ``name``.
+
+        With ``reject_loss``, a loss raises :class:`Reject` instead. A handler must not go on with it, and a retry would repeat the work.
+        """
         text, change = self._write(value)
+        if change and change.is_loss and reject_loss:
+            raise Reject(f"{name} does not read back as it was: {_invalid(change.path, change.problem)}")
         if change:
             log.warning("%s is stored, but does not read back as it was: %s", name, _invalid(change.path, change.problem))
         return text

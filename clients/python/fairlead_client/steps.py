@@ -422,7 +422,7 @@ class Steps:
     def _put(self, call: _Call, value: Any, schema: Schema | None = None, cost: int | None = None) -> Any:
         with self._failing(call):
             if schema:
-                text = self._convert(call, partial(schema.write_result, name=f"{call} of {self._message!r}"), value)
+                text = self._convert(call, partial(schema.write_result, name=f"{call} of {self._message!r}", reject_loss=True), value)
             else:
                 # Bytes would come back as a str, and only if they happened to be UTF-8.
                 text = encode(f"the value of {call}", value, sys.maxsize, bytes_as_text=False)

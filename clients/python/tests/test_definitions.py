@@ -6,6 +6,7 @@ import asyncio
 import itertools
 import json
 import unittest
+from contextlib import suppress
 from dataclasses import dataclass, field
 from datetime import date, datetime, timedelta, timezone
 from decimal import Decimal
@@ -13,7 +14,7 @@ from enum import Enum
 from typing import Any, Literal, Optional, Union
 from uuid import UUID
 
-from fairlead_client import FairleadError, Worker, define_job, publish
+from fairlead_client import FairleadError, Reject, Worker, define_job, publish
 from fairlead_client.schemas import Schema
 from fairlead_client.testing import FakeAgent, async_message, message
 
@@ -167,6 +168,30 @@ class TestTypedSteps(unittest.TestCase):
         self.assertRaisesRegex(ValueError, "step 'read'.*text", message(steps=steps).step, "read", lambda: Doc(17), type=Doc)
         self.assertEqual(steps, {})
 
+    def test_a_lost_value_rejects_the_job_at_once(self):
+        def plain(job):
+            with suppress(Exception):
+                seen.append(job.step("s", compute, type=type(value)))
+
+        async def task(job):
+            with suppress(Exception):
+                seen.append(await job.step("s", compute, type=type(value)))
+
+        def compute():
+            seen.append("ran")
+            return value
+
+        losses = ((Booking(Refund(5)), "action: .*Refund.*Charge"), (Price(1), "cents: .*twice"), ({1: "a", "1": "b"}, "2 items"))
+        for (value, says), handler in itertools.product(losses, (plain, task)):
+            seen, steps = [], {}
+            with self.subTest(value), FakeAgent(max_attempts=3) as agent:
+                publish("q", "")
+                agent.work(Worker("q", handler))
+                self.assertEqual(([done.result for done in agent.settled], seen), (["reject"], ["ran"]))
+                self.assertRegex(agent.settled[0].reason, f"step 's'.*{says}")
+                self.assertRaises(Reject, message(steps=steps).step, "s", compute, type=type(value))
+                self.assertEqual(steps, {})
+
 
 class TestSchemas(unittest.TestCase):
     def test_values_survive(self):
@@ -200,14 +225,12 @@ class TestSchemas(unittest.TestCase):
         Stamped.clock = (f"{salt:060}" for salt in itertools.count())
         self.assertRaisesRegex(ValueError, "^at: .*twice", Schema(Stamped).write, Stamped())
 
-    def test_only_a_publish_refuses_a_loss(self):
+    def test_a_publish_refuses_a_loss(self):
         with FakeAgent():
             self.assertRaisesRegex(FairleadError, "invalid_payload.*action", define_job("q", "k", input=Booking).publish, Booking(Refund(5)))
 
     def test_finished_work_is_stored_and_its_change_is_logged(self):
         for annotation, value, stored, says in (
-            (Booking, Booking(Refund(5)), {"action": {"amount": 5}}, "action: .*Refund.*Charge"),
-            (Price, Price(1), {"cents": 100}, "cents: "),
             (list[Union[date, str]], [date(2030, 1, 2)], ["2030-01-02"], "0: .*date.*str"),
             (list[Optional[float]], [float("nan")], [None], "0: .*float.*None"),
         ):
@@ -217,6 +240,14 @@ class TestSchemas(unittest.TestCase):
                 message(steps=steps).step("s", lambda value=value: value, type=annotation)
                 self.assertEqual((job.output, steps), (stored, {"s": stored}))
                 self.assertRegex("\n".join(logs.output), f"^.*output.*{says}.*\n.*step 's'.*{says}.*$")
+
+    def test_an_output_is_stored_despite_a_loss(self):
+        for value, stored, says in ((Booking(Refund(5)), {"action": {"amount": 5}}, "action: .*Refund.*Charge"), (Price(1), {"cents": 100}, "cents: ")):
+            job = message("1", kind="k")
+            with self.subTest(value), self.assertLogs("fairlead_client", "WARNING") as logs:
+                define_job("q", "k", input=int, output=type(value)).handle(lambda *_, value=value: value)(job)
+                self.assertEqual(job.output, stored)
+                self.assertRegex("\n".join(logs.output), f"^.*output.*{says}.*$")
 
     def test_a_value_that_cannot_be_compared_is_stored(self):
         self.assertEqual(Schema(Union[Decimal, str]).write(Decimal("sNaN")), '"sNaN"')
