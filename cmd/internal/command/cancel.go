@@ -34,7 +34,7 @@ same id. On a terminal, the command asks before it cancels all jobs of a tenant 
 	command.Flags().StringVar(&r.ID, "id", "", "the job's id; without --key, the jobs of all tenants are searched")
 	command.Flags().Var(uint64Flag{&r.Seq, parse.Sequence}, "seq", "the job's sequence number, as printed by publish, pull and peek")
 	kind := addKindFilter(command)
-	yes := command.Flags().Bool("yes", false, "do not ask for confirmation; the command never asks if stdin is not a terminal")
+	yes := addYesFlag(command)
 	command.MarkFlagsOneRequired("id", "seq", "key", "kind")
 	command.MarkFlagsMutuallyExclusive("kind", "id")
 	command.MarkFlagsMutuallyExclusive("kind", "seq")
@@ -49,7 +49,7 @@ same id. On a terminal, the command asks before it cancels all jobs of a tenant 
 		if r.Kind, err = kind(); err != nil {
 			return err
 		}
-		if r.ID == "" && r.Seq == 0 && !*yes && isTerminal(a.stdin) {
+		if r.ID == "" && r.Seq == 0 && !*yes && a.canAsk() {
 			question := fmt.Sprintf("Cancel all waiting, delayed and running jobs of %s?", describeSelection(args[0], r.Key, r.Kind))
 			if !confirm(a.stdin, a.stderr, question) {
 				return errNotConfirmed

@@ -25,12 +25,13 @@ func TestCancellingManyJobsAsksOnATerminal(t *testing.T) {
 		for _, id := range []string{"a", "b"} {
 			s.mustRun(0, "publish", "default", "x", "--key", "acme", "--kind", "mail", "--id", id)
 		}
+		screen := s.errs.String
 		if c.typed != "" {
-			s.app.stdin = terminalWith(t, c.typed)
+			screen = s.onTerminal(c.typed)
 		}
 		code := s.run(strings.Fields("cancel default " + c.flags)...)
 		left, _ := agent.Waiting()
-		if errs := s.errs.String(); code != c.code || left != c.left || !strings.HasPrefix(errs, c.asks) || c.asks == "" && errs != "" {
+		if errs := screen(); code != c.code || left != c.left || !strings.HasPrefix(errs, c.asks) || c.asks == "" && errs != "" {
 			t.Errorf("%s after typing %q: exit code %d, %d jobs left, %q", c.flags, c.typed, code, left, errs)
 		}
 	}

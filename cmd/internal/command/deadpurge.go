@@ -28,7 +28,7 @@ deletes nothing.`,
   fairlead dead purge orders 1796000000000017`,
 		Args: cobra.MinimumNArgs(1),
 	}
-	yes := command.Flags().Bool("yes", false, "do not ask for confirmation; the command never asks if stdin is not a terminal")
+	yes := addYesFlag(command)
 	filter := addDeadFilter(command)
 	command.RunE = a.addAdminFlag(command).withClient(func(ctx context.Context, c *client.Client, args []string) error {
 		p := deadPurge{client: c, queue: args[0], filter: filter()}
@@ -42,7 +42,7 @@ deletes nothing.`,
 		case len(p.seqs) > 0 && p.filter != api.DeadQuery{}:
 			return usagef("select dead letters either by SEQ, or with --key and other filters")
 		}
-		if !*yes && isTerminal(a.stdin) {
+		if !*yes && a.canAsk() {
 			which, err := p.describe(ctx)
 			if err != nil {
 				return explainOlderAgent(err)

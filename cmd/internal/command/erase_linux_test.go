@@ -2,37 +2,11 @@ package command
 
 import (
 	"fmt"
-	"os"
 	"strings"
 	"testing"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/fairlead/fairlead/client/clienttest"
 )
-
-// terminalWith returns a pseudo-terminal on which somebody has typed text.
-func terminalWith(t *testing.T, text string) *os.File {
-	t.Helper()
-	check := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
-	keyboard, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
-	check(err)
-	t.Cleanup(func() { _ = keyboard.Close() })
-	check(unix.IoctlSetPointerInt(int(keyboard.Fd()), unix.TIOCSPTLCK, 0))
-	number, err := unix.IoctlGetUint32(int(keyboard.Fd()), unix.TIOCGPTN)
-	check(err)
-	terminal, err := os.OpenFile(fmt.Sprint("/dev/pts/", number), os.O_RDWR|unix.O_NOCTTY, 0)
-	check(err)
-	t.Cleanup(func() { _ = terminal.Close() })
-	_, err = keyboard.WriteString(text)
-	check(err)
-	return terminal
-}
 
 func TestEraseAsksOnATerminal(t *testing.T) {
 	const endOfInput = "\x04"
@@ -49,9 +23,9 @@ func TestEraseAsksOnATerminal(t *testing.T) {
 			if erases {
 				code, says, left = 0, "is erased: 2 waiting, 1 running", "0 waiting"
 			}
-			s.app.stdin = terminalWith(t, typed)
+			screen := s.onTerminal(typed)
 			out := s.mustRun(code, "erase", "default", "acme")
-			if errs := s.errs.String(); !strings.HasPrefix(errs, question) || !strings.Contains(out+errs, says) {
+			if errs := screen(); !strings.HasPrefix(errs, question) || !strings.Contains(out+errs, says) {
 				t.Errorf("stdout: %q\nstderr: %q", out, errs)
 			}
 			for key, want := range map[string]string{"acme": left, "other": "1 waiting"} {

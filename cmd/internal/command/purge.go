@@ -44,7 +44,7 @@ support --kind, the command fails and deletes nothing.`,
 	}
 	socket, output, key := a.addAdminFlag(command), addOutputFlag(command, "table", "json"), addKeyFlag(command)
 	kindFilter := addKindFilter(command)
-	yes := command.Flags().Bool("yes", false, "do not ask for confirmation; the command never asks if stdin is not a terminal")
+	yes := addYesFlag(command)
 	command.ValidArgsFunction = completeQueue(socket)
 	command.RunE = socket.withClient(func(ctx context.Context, c *client.Client, args []string) error {
 		kind, err := kindFilter()
@@ -59,7 +59,7 @@ support --kind, the command fails and deletes nothing.`,
 		if kind != nil {
 			waiting = -1 // the leader does not count waiting jobs by kind
 		}
-		if !*yes && isTerminal(a.stdin) && !confirm(a.stdin, a.stderr, purgeQuestion(r, waiting)) {
+		if !*yes && a.canAsk() && !confirm(a.stdin, a.stderr, purgeQuestion(r, waiting)) {
 			return errNotConfirmed
 		}
 		sum, err := a.purgeAll(ctx, c, r, waiting)
@@ -115,6 +115,15 @@ func purgeQuestion(r client.PurgeRequest, waiting int64) string {
 	}
 	return fmt.Sprintf("Remove %s of %s permanently?", what, describeSelection(r.Queue, r.Key, r.Kind))
 }
+
+// addYesFlag adds --yes to a command that goes ahead without a confirmation if it cannot ask for one.
+func addYesFlag(command *cobra.Command) *bool {
+	return command.Flags().Bool("yes", false, "do not ask for confirmation; the command never asks if stdin or stderr is not a terminal")
+}
+
+// canAsk reports whether somebody can see a question and answer it. A script whose output goes to a file may still have
+// a terminal as its stdin.
+func (a *app) canAsk() bool { return isTerminal(a.stdin) && isTerminal(a.stderr) }
 
 // confirm prints question to out, and reads a line from in. It returns true only if the answer is "y" or "yes", in any
 // case.

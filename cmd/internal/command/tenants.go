@@ -216,7 +216,7 @@ Stop publishing for the tenant first. If the command fails or is interrupted, ru
 		Args: cobra.ExactArgs(2),
 	}
 	socket, output := a.addAdminFlag(command), addOutputFlag(command, "table", "json")
-	yes := command.Flags().Bool("yes", false, "do not ask for confirmation; required when stdin is not a terminal")
+	yes := command.Flags().Bool("yes", false, "do not ask for confirmation; required if stdin or stderr is not a terminal")
 	command.ValidArgsFunction = completeQueue(socket)
 	command.RunE = socket.withClient(func(ctx context.Context, c *client.Client, args []string) error {
 		if !*yes {
@@ -246,10 +246,10 @@ Stop publishing for the tenant first. If the command fails or is interrupted, ru
 }
 
 // confirmErase shows how many jobs the tenant has, and asks the user to confirm the erasure. It returns an error if the
-// user declines or stdin is not a terminal.
+// user declines or cannot be asked.
 func (a *app) confirmErase(ctx context.Context, c *client.Client, queue, key string) error {
-	if !isTerminal(a.stdin) {
-		return usagef("erasing cannot be undone, and stdin is not a terminal: confirm with --yes")
+	if !a.canAsk() {
+		return usagef("erasing cannot be undone, and stdin or stderr is not a terminal: confirm with --yes")
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, requestTimeout, errAgentTimeout)
 	defer cancel()

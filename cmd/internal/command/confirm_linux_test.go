@@ -1,0 +1,94 @@
+package command
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"testing"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/fairlead/fairlead/client/clienttest"
+)
+
+// terminalWith returns a pseudo-terminal on which somebody has typed text. The function closes the terminal, and
+// returns what was written to it.
+func terminalWith(t *testing.T, text string) (terminal *os.File, screen func() string) {
+	t.Helper()
+	check := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	keyboard, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
+	check(err)
+	t.Cleanup(func() { _ = keyboard.Close() })
+	check(unix.IoctlSetPointerInt(int(keyboard.Fd()), unix.TIOCSPTLCK, 0))
+	number, err := unix.IoctlGetUint32(int(keyboard.Fd()), unix.TIOCGPTN)
+	check(err)
+	terminal, err = os.OpenFile(fmt.Sprint("/dev/pts/", number), os.O_RDWR|unix.O_NOCTTY, 0)
+	check(err)
+	t.Cleanup(func() { _ = terminal.Close() })
+	mode, err := unix.IoctlGetTermios(int(terminal.Fd()), unix.TCGETS)
+	check(err)
+	mode.Lflag &^= unix.ECHO
+	check(unix.IoctlSetTermios(int(terminal.Fd()), unix.TCSETS, mode))
+	_, err = keyboard.WriteString(text)
+	check(err)
+	return terminal, func() string {
+		check(terminal.Close())
+		shown, _ := io.ReadAll(keyboard) // the output of a closed terminal ends with an error
+		return string(shown)
+	}
+}
+
+// onTerminal connects stdin and stderr to a terminal on which somebody has typed text. Call the returned function after
+// the command, to get what the terminal has shown.
+func (s *shell) onTerminal(text string) (screen func() string) {
+	s.t.Helper()
+	terminal, shown := terminalWith(s.t, text)
+	s.app.stdin, s.app.stderr = terminal, terminal
+	return func() string {
+		s.app.stdin, s.app.stderr = strings.NewReader(""), &s.errs
+		return shown()
+	}
+}
+
+// A script that is started on a terminal has it as stdin, even if all output goes to a file.
+func TestNoCommandAsksWhereNobodySeesTheQuestion(t *testing.T) {
+	for _, c := range []struct {
+		command, says string
+		code, left    int
+	}{
+		{"cancel default --key acme", "cancelled 1 waiting job", 0, 0},
+		{"purge default", "1 job removed", 0, 0},
+		{"dead purge default", "no such call", exitFailure, 1}, // the fake has no dead letters, but the request is sent
+		{"erase default acme", "confirm with --yes", exitUsage, 1},
+	} {
+		agent := clienttest.New(t)
+		agent.Put(0, "acme", "m")
+		s := newShell(t, agent)
+		s.app.stdin, _ = terminalWith(t, "n\n")
+		code := s.run(strings.Fields(c.command)...)
+		left, _ := agent.Waiting()
+		if out := s.out.String() + s.errs.String(); code != c.code || left != c.left || !strings.Contains(out, c.says) || strings.Contains(out, "[y/N]") {
+			t.Errorf("%s: exit code %d, %d jobs left, %q", c.command, code, left, out)
+		}
+	}
+}
+
+func TestPurgesAskOnATerminal(t *testing.T) {
+	for _, command := range []string{"purge default", "dead purge default"} {
+		agent := clienttest.New(t)
+		agent.Put(0, "acme", "m")
+		s := newShell(t, agent)
+		screen := s.onTerminal("n\n")
+		s.mustRun(exitFailure, strings.Fields(command)...)
+		left, _ := agent.Waiting()
+		if shown := screen(); left != 1 || !strings.Contains(shown, "permanently? [y/N] ") {
+			t.Errorf("%s: %d jobs left, %q", command, left, shown)
+		}
+	}
+}
