@@ -10,7 +10,9 @@ import (
 	"io"
 	"net/http"
 	"strconv"
+	"strings"
 	"sync"
+	"unicode/utf8"
 
 	"github.com/fairlead/fairlead/agent/api"
 )
@@ -64,6 +66,31 @@ func (c *Client) PublishBatch(ctx context.Context, queue string, lines io.Reader
 		return body.annotateError(c.protocolError("the answer ended early"))
 	}
 	return nil
+}
+
+// writeBatchLine writes m as one line of a batch. The line's fields have the names and values of the headers of a publish.
+func (m *Message) writeBatchLine(w io.Writer) error {
+	header, err := m.header()
+	if err != nil {
+		return err
+	}
+	// A line has these two as plain text.
+	header.Set(api.HeaderKey, m.Key)
+	header.Set(api.HeaderLock, m.Lock)
+	line := map[string]any{"data_base64": m.Data, "headers": m.Headers}
+	for name := range header {
+		field := strings.ReplaceAll(strings.TrimPrefix(strings.ToLower(name), "fairlead-"), "-", "_")
+		switch value := header.Get(name); {
+		case !utf8.ValidString(value): // JSON would change it
+			return &api.Error{Code: api.CodeInvalidHeader, Message: name + " is not valid UTF-8"}
+		case value == "" || strings.HasPrefix(field, "header_") || field == "traceparent" || field == "tracestate":
+		case field == "lock_limit":
+			line[field] = m.LockLimit
+		default:
+			line[field] = value
+		}
+	}
+	return json.NewEncoder(w).Encode(line)
 }
 
 // readBatchResult parses one line of a batch response. It has a fast path without reflection for a job that was stored

@@ -1,11 +1,13 @@
 package client
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"reflect"
+	"slices"
 
 	"github.com/fairlead/fairlead/agent/api"
 )
@@ -31,6 +33,7 @@ var (
 type JobDefinition[In, Out any] struct {
 	queue, kind string
 	client      *Client // nil selects the agent at FAIRLEAD_SOCKET
+	retry       *Retry  // nil leaves retries to the queue
 }
 
 // DefineJob returns the definition of one kind of job. It uses the agent at FAIRLEAD_SOCKET, or at DefaultSocket.
@@ -44,30 +47,104 @@ func (d JobDefinition[In, Out]) Queue() string { return d.queue }
 // Kind returns the kind of the definition's jobs, which is its key in a [Mux].
 func (d JobDefinition[In, Out]) Kind() string { return d.kind }
 
-// WithClient returns a copy of the definition whose Publish and Result use the agent of c.
+// WithClient returns a copy of the definition whose calls use the agent of c.
 func (d JobDefinition[In, Out]) WithClient(c *Client) JobDefinition[In, Out] {
 	d.client = c
+	return d
+}
+
+// WithRetry returns a copy of the definition whose handlers retry failed jobs as r says. It panics if r.MaxAttempts is
+// negative.
+func (d JobDefinition[In, Out]) WithRetry(r Retry) JobDefinition[In, Out] {
+	if r.MaxAttempts < 0 {
+		panic(fmt.Sprintf("client: MaxAttempts of the kind %q is %d: use 0 or more", d.kind, r.MaxAttempts))
+	}
+	r.Backoff = slices.Clone(r.Backoff)
+	d.retry = &r
 	return d
 }
 
 // Publish validates payload, and stores it as [Client.Publish] does. The Data, Kind and ContentType of options must be
 // empty, because the definition sets them.
 func (d JobDefinition[In, Out]) Publish(ctx context.Context, payload In, options Message) (api.Published, error) {
+	m, err := d.draft(payload, options)
+	if err != nil {
+		return api.Published{}, err
+	}
+	c, err := d.agent()
+	if err != nil {
+		return api.Published{}, err
+	}
+	return c.Publish(ctx, d.queue, m)
+}
+
+// BatchJob is one job for [JobDefinition.PublishBatch], with the arguments of [JobDefinition.Publish].
+type BatchJob[In any] struct {
+	Payload In
+	Options Message
+}
+
+// PublishBatch stores jobs in one request, and returns a result for each, in order. A job that the agent refuses fails
+// alone, so check each result's Error. If any payload is not valid, PublishBatch sends nothing. After an error of
+// [Client.PublishBatch], it returns the results that it has received.
+func (d JobDefinition[In, Out]) PublishBatch(ctx context.Context, jobs []BatchJob[In]) ([]api.BatchResult, error) {
+	var lines bytes.Buffer
+	for i := range jobs {
+		m, err := d.draft(jobs[i].Payload, jobs[i].Options)
+		if err == nil {
+			err = m.writeBatchLine(&lines)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("jobs[%d]: %w", i, err)
+		}
+	}
+	c, err := d.agent()
+	if err != nil {
+		return nil, err
+	}
+	results := make([]api.BatchResult, 0, len(jobs))
+	err = c.PublishBatch(ctx, d.queue, &lines, func(line BatchLine) error {
+		results = append(results, line.Result)
+		return nil
+	})
+	return results, err
+}
+
+// Schedule validates payload as [JobDefinition.Publish] does, and sets a schedule for it as [Client.Schedule] does.
+func (d JobDefinition[In, Out]) Schedule(ctx context.Context, name string, when When, payload In, options Message) (*api.Schedule, error) {
+	m, err := d.draft(payload, options)
+	if err != nil {
+		return nil, err
+	}
+	c, err := d.agent()
+	if err != nil {
+		return nil, err
+	}
+	return c.Schedule(ctx, d.queue, name, when, m)
+}
+
+// agent returns the client for the definition's calls.
+func (d JobDefinition[In, Out]) agent() (*Client, error) {
+	if d.client == nil {
+		return sharedClient()
+	}
+	return d.client, nil
+}
+
+// draft validates payload, and returns the message for an untyped publish of it.
+func (d JobDefinition[In, Out]) draft(payload In, options Message) (Message, error) {
 	if len(options.Data) > 0 || options.Kind != "" || options.ContentType != "" {
-		return api.Published{}, errors.New("client: a job definition sets Data, Kind and ContentType itself: leave them empty")
+		return Message{}, errors.New("client: a job definition sets Data, Kind and ContentType itself: leave them empty")
 	}
 	data, err := encodeTyped(payload, decodeRequired)
 	if err == nil {
 		err = lossCheck{}.find(reflect.ValueOf(&payload))
 	}
 	if err != nil {
-		return api.Published{}, fmt.Errorf("%w: %w", ErrInvalidPayload, err)
+		return Message{}, fmt.Errorf("%w: %w", ErrInvalidPayload, err)
 	}
 	options.Data, options.Kind, options.ContentType = data, d.kind, "application/json"
-	if d.client == nil {
-		return Publish(ctx, d.queue, options)
-	}
-	return d.client.Publish(ctx, d.queue, options)
+	return options, nil
 }
 
 // Handle returns a Handler that passes each payload to handle, and stores the result as the job's output. It rejects a
@@ -75,6 +152,7 @@ func (d JobDefinition[In, Out]) Publish(ctx context.Context, payload In, options
 // it into a Mux beside others. A valid output is stored even if JSON changes it, and the change is logged.
 func (d JobDefinition[In, Out]) Handle(handle func(ctx context.Context, m *Message, payload In) (Out, error)) Handler {
 	return Mux{d.kind: func(ctx context.Context, m *Message) error {
+		m.onFailure(d.retry.verdict(m))
 		payload, err := decodeRequired[In](m.Data)
 		if err != nil {
 			return rejectInvalid(fmt.Errorf("%w: %w", ErrInvalidPayload, err))
@@ -97,11 +175,11 @@ func (d JobDefinition[In, Out]) Handle(handle func(ctx context.Context, m *Messa
 // Result blocks as [Client.Wait] does, and returns the job's output. The queue needs a history. Besides the errors of
 // Wait, it returns errors that wrap [ErrJobFailed] or [ErrInvalidOutput].
 func (d JobDefinition[In, Out]) Result(ctx context.Context, ref JobRef) (none Out, err error) {
-	wait := Wait
-	if d.client != nil {
-		wait = d.client.Wait
+	c, err := d.agent()
+	if err != nil {
+		return none, err
 	}
-	job, err := wait(ctx, d.queue, ref)
+	job, err := c.Wait(ctx, d.queue, ref)
 	switch {
 	case err != nil:
 		return none, err

@@ -227,3 +227,31 @@ func TestAStepThatLosesItsValueRejectsTheJob(t *testing.T) {
 		}
 	}
 }
+
+func TestADefinitionValidatesABatchAndASchedule(t *testing.T) {
+	agent := fakeForDefinitions(t)
+	ctx, daily := t.Context(), client.When{Cron: "@daily"}
+	good := client.BatchJob[*essay]{Payload: &essay{Text: "a"}, Options: client.Message{Key: "acme"}}
+	for says, bad := range map[string]client.BatchJob[*essay]{
+		"text is empty":   {Payload: &essay{}},
+		"sets Data, Kind": {Payload: good.Payload, Options: client.Message{Kind: "other"}},
+		"not valid UTF-8": {Payload: good.Payload, Options: client.Message{Key: "a\xffb"}},
+	} {
+		if _, err := trimJob.PublishBatch(ctx, []client.BatchJob[*essay]{good, bad}); err == nil || !strings.HasPrefix(err.Error(), "jobs[1]: ") || !strings.Contains(err.Error(), says) {
+			t.Errorf("got %v, want %q", err, says)
+		}
+	}
+	if _, err := trimJob.Schedule(ctx, "daily", daily, &essay{}, client.Message{}); !errors.Is(err, client.ErrInvalidPayload) {
+		t.Errorf("scheduling an invalid payload: %v", err)
+	}
+	if waiting, _ := agent.Waiting(); waiting > 0 || len(agent.Schedules()) > 0 {
+		t.Errorf("%d jobs and %d schedules were stored", waiting, len(agent.Schedules()))
+	}
+	results, err := trimJob.PublishBatch(ctx, []client.BatchJob[*essay]{{Payload: good.Payload, Options: client.Message{Priority: "none"}}, good})
+	if err != nil || len(results) != 2 || results[0].Error == nil || results[1].Seq != 1 {
+		t.Errorf("a batch with one refused job: %+v, %v", results, err)
+	}
+	if got, err := trimJob.Schedule(ctx, "daily", daily, good.Payload, good.Options); err != nil || got.Kind != "trim" || got.Key != "acme" {
+		t.Errorf("a schedule: %+v, %v", got, err)
+	}
+}

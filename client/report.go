@@ -36,6 +36,8 @@ type report struct {
 	values Report
 	unsent bool            // the worker was notified of progress that it has not sent yet
 	warned map[string]bool // the kinds of invalid value already logged, to log each once
+
+	onFailure error // the Reject or RetryAfter that a job definition makes of a failure, or nil
 }
 
 // SetProgress reports the job's progress. v can be any value that encodes to at most 1 KiB of JSON. Lookups of the job
@@ -161,9 +163,11 @@ func (r *report) takeProgress() api.JSON {
 }
 
 // addTo copies the reported cost into the settlement s. An ack also gets the output, and a pause the progress.
+// A failure follows the retry of the job's definition.
 func (r *report) addTo(s *api.Settlement) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	applyVerdict(s, r.onFailure)
 	s.Cost = r.values.Cost
 	if s.Pause != "" {
 		s.Progress = r.values.Progress

@@ -229,7 +229,7 @@ func (q *queue) batchLine(line []byte) api.BatchResult {
 		}
 		text = string(data)
 	}
-	weight, _ := strconv.ParseFloat(string(in.Weight), 64)
+	weight, _ := strconv.ParseFloat(strings.Trim(string(in.Weight), `"`), 64)
 	m := &Message{Weight: weight, Delivery: api.Delivery{
 		Priority: level, Key: in.Key, ID: in.ID, Content: api.Content{ContentType: in.ContentType, DataBase64: []byte(text), Headers: map[string]string{}},
 	}}

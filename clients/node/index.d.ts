@@ -88,9 +88,11 @@ export interface StepOptions<T> {
   used?: (result: T) => number | PromiseLike<number>;
 }
 
-export interface WaitForOptions extends SleepOptions {
+export interface WaitForOptions<T = any> extends SleepOptions {
   /** At most ten years. It counts from the first run that waits. */
   timeout: Duration;
+  /** Validates the signal's value, and gives the result. A value that it refuses rejects the job, even if the handler catches the error. */
+  schema?: StandardSchema<unknown, T>;
 }
 
 /**
@@ -107,9 +109,9 @@ export interface StepMessage extends Message {
   step<T>(name: string, compute: () => T, options?: StepOptions<Awaited<T>>): Promise<Stored<Awaited<T>>>;
   /**
    * Resolves with the value of the job's signal of this name, or with `null` once the timeout has passed without it. Until then the job pauses as
-   * in `sleep`. The outcome is stored, and an earlier signal counts. `T` is not checked at run time.
+   * in `sleep`. The outcome is stored, and an earlier signal counts. Without a `schema`, `T` is not checked at run time.
    */
-  waitFor<T = any>(name: string, options: WaitForOptions): Promise<T | null>;
+  waitFor<T = any>(name: string, options: WaitForOptions<T>): Promise<T | null>;
   /**
    * Stores a waking time as a step, and pauses the job until then, for at most ten years. The job holds no slot meanwhile. A stored sleep ignores
    * `duration`, and a negative one means no wait. While other branches run steps, the sleep stays pending, and resolves if its time comes.
@@ -389,12 +391,24 @@ export interface StandardSchema<Given = unknown, Parsed = Given> {
 /** The handler of a {@link JobDefinition}. {@link work} takes one, or an array of them. */
 export type JobHandler = StepHandler & { readonly kind: string };
 
+/** How a job definition retries its failed jobs, in place of the queue's `retry`. */
+export interface RetryOptions {
+  /** A job is rejected when it fails this attempt, or a later one. The queue's `max_attempts` still applies. Default: 0, no further limit. */
+  maxAttempts?: number;
+  /** The delays after the first attempt, the second, and so on. The last one repeats. Default: the queue's. */
+  backoff?: Duration | readonly Duration[];
+}
+
 /** One kind of job. `In` and `Out` are the payload and the output as they are sent. `ParsedIn` and `ParsedOut` are what their receivers get. */
 export interface JobDefinition<In = unknown, Out = unknown, ParsedIn = Stored<In>, ParsedOut = Stored<Out>> {
   readonly queue: string;
   readonly kind: string;
   /** Stores a payload as JSON. It rejects with the code `invalid_payload`, and sends nothing, if the schema refuses that JSON. */
   readonly publish: (payload: In, options?: Omit<PublishOptions, 'kind' | 'contentType'>) => Promise<Published>;
+  /** Stores jobs as {@link publishBatch} does. If any payload is not valid, it rejects as `publish` does, and sends nothing. */
+  readonly publishBatch: (messages: Iterable<{ data: In } & Omit<PublishOptions, 'kind' | 'contentType' | 'socket'>>, options?: CallOptions) => Promise<BatchResult[]>;
+  /** Validates a payload as `publish` does, and sets a {@link schedule} that publishes it. */
+  readonly schedule: (name: string, payload: In, options: ScheduleTimes & Omit<PublishOptions, 'kind' | 'contentType' | 'id' | 'delay' | 'at' | 'replace'>) => Promise<Schedule>;
   /** Makes a handler whose return value is the job's output. A job with an invalid payload is rejected. An invalid output fails the attempt. */
   readonly handle: (handler: (payload: ParsedIn, message: StepMessage, context: Context) => Out | PromiseLike<Out>) => JobHandler;
   /**
@@ -413,7 +427,7 @@ export interface JobDefinition<In = unknown, Out = unknown, ParsedIn = Stored<In
 export function defineJob<In = unknown, Out = unknown, ParsedIn = Stored<In>, ParsedOut = Stored<Out>>(
   queue: string,
   kind: string,
-  schemas?: { input?: StandardSchema<In, ParsedIn>; output?: StandardSchema<Out, ParsedOut> },
+  options?: { input?: StandardSchema<In, ParsedIn>; output?: StandardSchema<Out, ParsedOut>; retry?: RetryOptions },
 ): JobDefinition<In, Out, ParsedIn, ParsedOut>;
 
 export interface PlanOptions {

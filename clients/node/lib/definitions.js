@@ -2,12 +2,15 @@
 // Typed jobs. The sender of a value validates its JSON, and adds the schema's defaults. The receiver sees its transforms applied once.
 const { builtin } = require('./builtin.js');
 const { inspect, types } = builtin('node:util');
+const { publishBatch } = require('./batch.js');
 const { FairleadError, Reject } = require('./errors.js');
 const { byKind } = require('./kinds.js');
 const { wait } = require('./lookup.js');
 const { log } = require('./log.js');
 const { publish } = require('./publish.js');
+const { readRetry, setRetry } = require('./retries.js');
 const { describeLoss, encodeTyped, withDefaults } = require('./round-trip.js');
+const { schedule } = require('./schedules.js');
 const { checkSchema, validate } = require('./schemas.js');
 const { signal } = require('./signalling.js');
 const { refuseOptions } = require('./values.js');
@@ -16,8 +19,8 @@ const { withCause } = require('./verdict.js');
 /** @typedef {import('../index.js').StandardSchema} Schema */
 /** @typedef {import('../index.js').JobHandler} JobHandler */
 
-/** @type {(problem: string) => Error} */
-const invalidPayload = (problem) => new FairleadError('invalid_payload', `the payload is not valid: ${problem}`);
+/** @type {(problem: string, name?: string) => Error} */
+const invalidPayload = (problem, name = 'the payload') => new FairleadError('invalid_payload', `${name} is not valid: ${problem}`);
 
 /** @type {(problem: string) => Error} */
 const invalidOutput = (problem) => new FairleadError('invalid_output', `the output is not valid: ${problem}`);
@@ -26,7 +29,7 @@ const invalidOutput = (problem) => new FairleadError('invalid_output', `the outp
 const rejectPayload = (reason) => withCause(new Reject(reason), 'invalid_payload');
 
 /** @type {typeof import('../index.js').defineJob} */
-function defineJob(queue, kind, { input, output, ...unknown } = {}) {
+function defineJob(queue, kind, { input, output, retry, ...unknown } = {}) {
   for (const [name, value] of Object.entries({ queue, kind })) {
     // The agent trims a kind, which then would not match its handler.
     if (typeof value !== 'string' || !value || value !== value.trim()) throw new TypeError(`${name} is ${inspect(value)}: write a name without spaces around it`);
@@ -34,20 +37,40 @@ function defineJob(queue, kind, { input, output, ...unknown } = {}) {
   refuseOptions('defineJob', unknown);
   checkSchema('input', input);
   checkSchema('output', output);
+  const policy = retry === undefined ? undefined : readRetry(retry);
+  /**
+   * Returns the data and the options for an untyped publish of a payload.
+   * @type {<Options extends object>(payload: unknown, options: Options, name?: string) => Promise<[string, Options]>}
+   */
+  const draft = async (payload, options, name) => {
+    const fixed = { kind, contentType: 'application/json' };
+    for (const option of Object.keys(fixed)) if (option in Object(options)) throw new TypeError(`a job definition sets ${option} itself: leave it out`);
+    const data = await write(input, payload, (problem) => invalidPayload(problem, name), `the payload of a job of the kind "${kind}"`);
+    return [data, { ...options, ...fixed }];
+  };
   return {
     queue,
     kind,
-    async publish(payload, options = {}) {
-      const fixed = { kind, contentType: 'application/json' };
-      for (const name of Object.keys(fixed)) if (name in options) throw new TypeError(`a job definition sets ${name} itself: leave it out`);
-      return publish(queue, await write(input, payload, invalidPayload, `the payload of a job of the kind "${kind}"`), { ...options, ...fixed });
+    publish: async (payload, options = {}) => publish(queue, ...await draft(payload, options)),
+    async publishBatch(messages, options) {
+      const drafts = [];
+      for (const message of messages) {
+        const name = `messages[${drafts.length}]`;
+        if (!('data' in Object(message))) throw new TypeError(`${name} has no data: write each job as { data, key, … }`);
+        const { data: payload, ...own } = message;
+        const [data, all] = await draft(payload, own, `the payload of ${name}`);
+        drafts.push({ ...all, data });
+      }
+      return publishBatch(queue, drafts, options);
     },
+    schedule: async (name, payload, options) => schedule(queue, name, ...await draft(payload, options)),
     handle(handler) {
       if (typeof handler !== 'function' || types.isGeneratorFunction(/** @type {unknown} */ (handler))) {
         throw new TypeError(`the handler for the kind "${kind}" has to be a function, and not a generator`);
       }
       /** @type {(...args: Parameters<import('../index.js').Handler>) => Promise<void>} */
       const run = async (message, context) => {
+        if (policy) setRetry(message, policy);
         const value = await handler(await readPayload(input, message), /** @type {import('../index.js').StepMessage} */ (message), context);
         const json = await write(output, value, invalidOutput, `the output of job ${message.seq} of ${message.queue}`);
         if (value !== undefined || json !== 'null') message.output = JSON.parse(json);

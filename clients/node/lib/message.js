@@ -2,6 +2,7 @@
 const { builtin } = require('./builtin.js');
 const { types } = builtin('node:util');
 const { encode } = require('./json.js');
+const { applyRetry } = require('./retries.js');
 const { StepRun } = require('./steps.js');
 const { MAX_COST, wholeCost } = require('./values.js');
 
@@ -138,11 +139,12 @@ class Message {
 
   /**
    * Returns the verdict for what a run has thrown, as a pause with the run's latest progress if it is one.
+   * A failure follows the retry of the job's definition.
    * @type {(message: Message, problem: unknown, verdict: import('./verdict.js').Verdict) => import('./verdict.js').Verdict}
    */
   static markPause(message, problem, verdict) {
     const fields = message.#steps?.pauseFields(problem, verdict);
-    return fields ? { ...verdict, ...fields, scope: undefined, progress: message.#progressJSON } : verdict;
+    return fields ? { ...verdict, ...fields, scope: undefined, progress: message.#progressJSON } : applyRetry(message, verdict);
   }
 
   /** Returns the steps of a message's run, if its handler has used any. @type {(message: object) => StepRun | undefined} */

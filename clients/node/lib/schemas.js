@@ -29,7 +29,7 @@ function describe({ message, path = [] }) {
 /** @type {(option: string, schema: Schema | undefined) => void} */
 function checkSchema(option, schema) {
   if (schema !== undefined && typeof schema?.['~standard']?.validate !== 'function') {
-    throw new TypeError(`${option} is not a Standard Schema: use a library such as zod 3.24 or later, or give defineJob type parameters`);
+    throw new TypeError(`${option} is not a Standard Schema: use a library such as zod 3.24 or later, or give type parameters instead`);
   }
 }
 

@@ -3,6 +3,7 @@
 const { builtin } = require('./builtin.js');
 const { inspect } = builtin('node:util');
 const { MAX_DELAY } = require('./errors.js');
+const { checkSchema } = require('./schemas.js');
 const { refuseOptions, wholeCost } = require('./values.js');
 const { lengthOf } = require('./waking.js');
 
@@ -24,9 +25,10 @@ function declaredCost(name, options) {
  * Returns the timeout of a wait, in milliseconds.
  * @type {(name: string, options: import('../index.js').WaitForOptions) => number}
  */
-function waitTimeout(name, { timeout, ...others }) {
+function waitTimeout(name, { timeout, schema, ...others }) {
   const ms = lengthOf(timeout);
   if (!(ms <= MAX_DELAY)) throw new RangeError(`the wait for the signal ${JSON.stringify(name)} has the timeout ${inspect(timeout)}: write { timeout: '3d' }, up to ten years`);
+  checkSchema('schema', schema);
   delete others.signal;
   refuseOptions('waitFor', others);
   return Math.max(ms, 0);

@@ -8,8 +8,10 @@ const { Reject, MAX_DELAY } = require('./errors.js');
 const { Handled } = require('./handled.js');
 const { encode, readable } = require('./json.js');
 const { Pause, ignoreUnhandledPauses } = require('./pause.js');
+const { validate } = require('./schemas.js');
 const { declaredCost, waitTimeout } = require('./step-options.js');
 const { wholeCost } = require('./values.js');
+const { withCause } = require('./verdict.js');
 const { lengthOf, unixTime } = require('./waking.js');
 
 const MAX_STEP_NAME = 128; // bytes
@@ -44,6 +46,14 @@ const sleepReason = (name) => `the job paused to sleep in step ${JSON.stringify(
 
 /** @type {(what: 'step' | 'signal', name: string) => string} */
 const labelOf = (what, name) => `${what} ${JSON.stringify(name)}`;
+
+/**
+ * Returns the error for a signal that its schema refuses. Its cause gives the job a grace, because a newer worker may know the value.
+ * @type {(name: string, problem: string) => Error}
+ */
+const rejectSignal = (name, problem) => (
+  withCause(new Reject(`the value of ${labelOf('signal', name)} is not valid: ${problem}; a stored signal cannot be replaced`), 'invalid_payload')
+);
 
 class StepRun {
   #host;
@@ -115,7 +125,7 @@ class StepRun {
           await this.#read(name); // the store reads the decided waits with the steps
           return this.#host?.store.wait(name, timeout);
         }) ?? {};
-        if (until === undefined) return value;
+        if (until === undefined) return value === null ? null : this.#orAbort(() => validate(options.schema, value, (problem) => rejectSignal(name, problem)));
         await this.#waitForBranches(call, until, 'signal', `the job paused to wait for the signal ${JSON.stringify(name)}`, options.signal);
       }
     });

@@ -56,3 +56,21 @@ review.handle(async (text, message) => {
   return (await message.waitFor<{ ok: boolean }>('approval', { timeout: '3d' })).ok;
 });
 void review.signal('approval', { ok: true }, { id: 'd17', key: 'acme' });
+review.handle(async (_, message) => {
+  const answer = await message.waitFor('approval', { timeout: '3d', schema: z.object({ ok: z.boolean(), by: z.string().transform((name) => name.length) }) });
+  answer?.by.toFixed();
+  // @ts-expect-error the schema has no such member
+  answer?.okay;
+  return answer?.ok ?? (await message.waitFor('untyped', { timeout: '3d' })).anything;
+});
+
+defineJob('docs', 'export', { input: z.string(), retry: { maxAttempts: 3, backoff: [1000, '1m'] } });
+defineJob<string>('docs', 'export', { retry: { backoff: '1m' } });
+await summarize.publishBatch([{ data: { text: 'a' }, key: 'acme' }]);
+await summarize.schedule('daily', { text: 'a' }, { key: 'acme', cron: '@daily' });
+// @ts-expect-error a batch checks its payloads
+await summarize.publishBatch([{ data: { text: 17 } }]);
+// @ts-expect-error so does a schedule
+await summarize.schedule('daily', { text: 17 }, { every: '1d' });
+// @ts-expect-error a schedule needs times
+await summarize.schedule('daily', { text: 'a' }, { key: 'acme' });

@@ -31,6 +31,7 @@ from .lookup import Attempt, AwaitedSignal, Job, Step, cancel, job, jobs, purge,
 from .messages import AsyncMessage, Message
 from .plans import set_plan
 from .publishing import Published, publish
+from .retries import Retry
 from .scheduling import Schedule, schedule, schedules, unschedule
 from .signalling import Signalled
 from .signalling import signal as signal  # not in __all__, because "import *" would hide the standard module
@@ -44,7 +45,7 @@ __all__ = [
     "run", "run_async", "wait", "wait_async", "work",
     "Broadcast", "Subscription", "broadcast", "broadcast_async", "purge", "purge_async", "subscribe",
     "Schedule", "schedule", "schedule_async", "schedules", "unschedule", "unschedule_async",
-    "JobDefinition", "define_job",
+    "JobDefinition", "Retry", "define_job",
     "Emitted", "emit", "emit_async",
     "Paused", "Step", "set_plan", "set_plan_async",
     "AwaitedSignal", "Signalled", "signal_async",

@@ -5,17 +5,20 @@ from __future__ import annotations
 import asyncio
 import inspect
 import json
-from collections.abc import Awaitable, Coroutine, Sequence
+from collections.abc import Awaitable, Coroutine, Iterable, Mapping, Sequence
 from functools import update_wrapper
 from typing import Any, Callable, Generic, TypeVar, overload
 
 from . import kinds
 from .aio import wait_async
+from .batch import BatchResult, publish_batch
 from .errors import Duration, FairleadError, Reject
 from .lookup import Job, wait
 from .messages import AsyncMessage, Message
 from .outcome import with_cause
 from .publishing import Published, publish
+from .retries import Retry
+from .scheduling import Schedule, schedule
 from .schemas import Schema
 from .signalling import Signalled, signal
 from .values import Name
@@ -29,15 +32,18 @@ _KIND = "_fairlead_kind"  # the attribute in which a definition's handler has it
 class JobDefinition(Generic[In, Out]):
     """One kind of job, with the types of its payload and its output. Create it with :func:`define_job`. Any thread may use it."""
 
-    def __init__(self, queue: str, kind: str, input: type[In], output: type[Out]) -> None:
+    def __init__(self, queue: str, kind: str, input: type[In], output: type[Out], retry: Retry | None = None) -> None:
         for name, value in (("queue", queue), ("kind", kind)):
             # The agent trims a kind, which then would not match its handler.
             if not isinstance(value, str) or not value or value != value.strip():
                 raise ValueError(f"{name} is {value!r}: use a name without spaces around it")
+        if retry is not None and not isinstance(retry, Retry):
+            raise TypeError(f"retry is {retry!r}: write Retry(max_attempts=3, backoff=['10s', '1m'])")
         self.queue = queue
         self.kind = kind
         self._input = Schema(input)
         self._output = Schema(output)
+        self._retry = retry
 
     def publish(self, payload: In, *, key: Name | None = "", id: Name | None = "", **options: Any) -> Published:
         """Validate a payload, and store it as JSON. It takes the options of :func:`publish`, except ``kind`` and ``content_type``.
@@ -45,17 +51,35 @@ class JobDefinition(Generic[In, Out]):
         Raises :class:`FairleadError` with the code ``invalid_payload``, and sends nothing, if the payload does not fit its type, or
         if a part of it would be lost or replaced on its way.
         """
-        if fixed := options.keys() & {"kind", "content_type"}:
-            raise TypeError(f"a job definition sets {min(fixed)} itself: leave it out")
-        try:
-            data = self._input.write(payload)
-        except ValueError as problem:
-            raise FairleadError("invalid_payload", f"the payload is not valid: {problem}") from None
-        return publish(self.queue, data, key=key, id=id, kind=self.kind, content_type="application/json", **options)
+        return publish(self.queue, key=key, id=id, **self._draft(payload, options))
 
     async def publish_async(self, payload: In, *, key: Name | None = "", id: Name | None = "", **options: Any) -> Published:
         """Like :meth:`publish`, for asyncio."""
         return await asyncio.to_thread(self.publish, payload, key=key, id=id, **options)
+
+    def publish_batch(self, jobs: Iterable[tuple[In, Mapping[str, Any]]], *, socket: str | None = None) -> list[BatchResult]:
+        """Store jobs as :func:`publish_batch` does. Each is a pair of a payload and its options, such as ``(doc, {"key": "acme"})``.
+
+        If any payload is not valid, it raises as :meth:`publish` does, and sends nothing.
+        """
+        drafts = []
+        for index, job in enumerate(jobs):
+            if not isinstance(job, (tuple, list)) or len(job) != 2 or not isinstance(job[1], Mapping):
+                raise TypeError(f"jobs[{index}] is not a pair: write each job as (payload, {{'key': …}})")
+            drafts.append(self._draft(*job, name=f"the payload of jobs[{index}]"))
+        return publish_batch(self.queue, drafts, socket=socket)
+
+    async def publish_batch_async(self, jobs: Iterable[tuple[In, Mapping[str, Any]]], *, socket: str | None = None) -> list[BatchResult]:
+        """Like :meth:`publish_batch`, for asyncio."""
+        return await asyncio.to_thread(self.publish_batch, jobs, socket=socket)
+
+    def schedule(self, name: Name, payload: In, **options: Any) -> Schedule:
+        """Validate a payload as :meth:`publish` does, and set a schedule that publishes it. It takes the options of :func:`schedule`."""
+        return schedule(self.queue, name, **self._draft(payload, options))
+
+    async def schedule_async(self, name: Name, payload: In, **options: Any) -> Schedule:
+        """Like :meth:`schedule`, for asyncio."""
+        return await asyncio.to_thread(self.schedule, name, payload, **options)
 
     @overload
     def handle(  # type: ignore[misc] # the two forms overlap only if Out is awaitable, which JSON is not
@@ -74,10 +98,10 @@ class JobDefinition(Generic[In, Out]):
             raise TypeError(f"the handler for the kind {self.kind!r} has to be a function, and not a generator")
 
         def run(message: Message) -> None:
-            self._set_output(message, function(self._read_payload(message), message))
+            self._set_output(message, function(self._begin(message), message))
 
         async def run_async(message: Message) -> None:
-            self._set_output(message, await function(self._read_payload(message), message))
+            self._set_output(message, await function(self._begin(message), message))
 
         handler = kinds.by_kind({self.kind: run_async if kinds.is_async(function) else run})
         update_wrapper(handler, function)  # @work starts a handler whose module is the main script
@@ -107,7 +131,18 @@ class JobDefinition(Generic[In, Out]):
         """Like :meth:`signal`, for asyncio."""
         return await asyncio.to_thread(self.signal, name, value, **options)
 
-    def _read_payload(self, message: Message) -> Any:
+    def _draft(self, payload: In, options: Mapping[str, Any], name: str = "the payload") -> dict[str, Any]:
+        """Return the arguments for an untyped publish of a payload."""
+        if fixed := options.keys() & {"data", "kind", "content_type"}:
+            raise TypeError(f"a job definition sets {min(fixed)} itself: leave it out")
+        try:
+            return {**options, "data": self._input.write(payload), "kind": self.kind, "content_type": "application/json"}
+        except ValueError as problem:
+            raise FairleadError("invalid_payload", f"{name} is not valid: {problem}") from None
+
+    def _begin(self, message: Message) -> Any:
+        """Say how the job is retried, and return its payload. Catching errors here would miss those that the job's steps report."""
+        message._on_failure = self._retry._verdict(message) if self._retry else None
         try:
             return self._input.read(message.json())
         except (json.JSONDecodeError, UnicodeDecodeError) as problem:
@@ -145,23 +180,24 @@ def _invalid_output(problem: object) -> FairleadError:
 
 
 @overload
-def define_job(queue: str, kind: str, *, input: type[In], output: type[Out]) -> JobDefinition[In, Out]: ...
+def define_job(queue: str, kind: str, *, input: type[In], output: type[Out], retry: Retry | None = None) -> JobDefinition[In, Out]: ...
 
 
 @overload
-def define_job(queue: str, kind: str, *, input: type[In], output: None) -> JobDefinition[In, None]: ...
+def define_job(queue: str, kind: str, *, input: type[In], output: None, retry: Retry | None = None) -> JobDefinition[In, None]: ...
 
 
 @overload
-def define_job(queue: str, kind: str, *, input: type[In]) -> JobDefinition[In, Any]: ...
+def define_job(queue: str, kind: str, *, input: type[In], retry: Retry | None = None) -> JobDefinition[In, Any]: ...
 
 
-def define_job(queue: str, kind: str, *, input: Any, output: Any = Any) -> JobDefinition[Any, Any]:
+def define_job(queue: str, kind: str, *, input: Any, output: Any = Any, retry: Retry | None = None) -> JobDefinition[Any, Any]:
     """Define one kind of job. ``input`` and ``output`` are dataclasses, pydantic models, or types such as ``str`` and ``list[Page]``.
 
     Without ``output``, the handler may return any value that can be written as JSON. An unsupported type raises a TypeError.
+    ``retry`` gives this kind its own attempts and backoff.
     """
-    return JobDefinition(queue, kind, input, output)
+    return JobDefinition(queue, kind, input, output, retry)
 
 
 def index_by_kind(handlers: Sequence[kinds.Function]) -> dict[str, kinds.Function]:

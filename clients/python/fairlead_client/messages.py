@@ -33,7 +33,7 @@ class Message:
         "data", "key", "priority", "queue", "seq", "attempt", "id", "headers", "content_type", "fence", "token",
         "enqueued_at", "revoked", "revoked_reason", "max_attempts", "snoozes", "timeout_at", "output",
         "_cost", "_corrected", "_progress", "_on_progress", "_delivery", "_warned", "kind", "lock", "lock_limit",
-        "give_way_at", "_open_steps", "_steps", "_opening", "_handler_branch", "_progress_json",
+        "give_way_at", "_open_steps", "_steps", "_opening", "_handler_branch", "_progress_json", "_on_failure",
     )  # fmt: skip
 
     data: bytes  #: the payload, byte for byte
@@ -95,6 +95,7 @@ class Message:
         self._steps: Optional[Steps] = None  # made at the first use
         self._opening = threading.Lock()
         self._handler_branch: object = None  # the task that runs the handler, or the id of its thread
+        self._on_failure: Optional[Exception] = None  # the Reject or RetryAfter that a job definition makes of a failure
 
     def json(self) -> Any:
         """Return the payload, decoded as JSON."""
@@ -117,6 +118,7 @@ class Message:
         stopping or the job should give way. Use each name once in a run, and do not nest steps.
 
         With ``type``, such as a dataclass or a pydantic model, it returns that type. A value that does not fit fails the attempt.
+        One that would be lost or replaced, such as a secret that is written as asterisks, rejects the job.
 
         A new step first pays ``cost``, and the job pauses until its budgets allow that. ``used`` gets the function's result, and returns the
         real cost. If it fails, the step is stored with its declared cost, and the attempt fails. ``used`` without ``cost`` declares 0.

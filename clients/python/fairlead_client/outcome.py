@@ -6,7 +6,7 @@ import inspect
 import logging
 from typing import Any
 
-from .errors import SCOPES, Paused, spelled
+from .errors import SCOPES, Paused, Reject, RetryAfter, spelled
 from .failure import MAX_REASON, cut, describe, members
 from .messages import Message
 from .reports import MAX_OUTPUT, encode
@@ -28,6 +28,11 @@ def settlement(message: Message, problem: BaseException | None) -> Settlement:
         reason = f"{type(broken if problem is None else problem).__name__}, which cannot be described"
         log.error("%r failed: %s", message, reason)
         verdict = {"result": "nack", "reason": reason}
+    if verdict["result"] == "nack":  # the job keeps its own error as the reason, and a delay that its handler has chosen
+        if isinstance(message._on_failure, Reject):
+            verdict = {"result": "reject", "reason": verdict["reason"]}
+        elif isinstance(message._on_failure, RetryAfter):
+            verdict.setdefault("delay", spelled(message._on_failure.delay))
     if message._corrected:
         verdict["cost"] = message.cost
     return {"token": message.token, **verdict}

@@ -12,9 +12,10 @@ from datetime import date, datetime, timedelta, timezone
 from decimal import Decimal
 from enum import Enum
 from typing import Any, Literal, Optional, Union
+from unittest import mock
 from uuid import UUID
 
-from fairlead_client import FairleadError, Reject, Worker, define_job, publish
+from fairlead_client import FairleadError, Reject, Retry, RetryAfter, Snooze, Worker, define_job, publish
 from fairlead_client.schemas import Schema
 from fairlead_client.testing import FakeAgent, async_message, message
 
@@ -143,12 +144,74 @@ class TestDefinitions(unittest.TestCase):
         self.assertRaisesRegex(TypeError, "dictionary", Worker, "q", [print])
         self.assertRaisesRegex(ValueError, "two handlers", Worker, "q", [summarize.handle(count)] * 2)
 
+    def test_a_batch_and_a_schedule_are_validated(self):
+        bad, good = Doc(17), Doc("a")
+        self.assertRaisesRegex(FairleadError, r"invalid_payload.*jobs\[1\].*text", summarize.publish_batch, [(good, {}), (bad, {})])
+        self.assertRaisesRegex(FairleadError, "invalid_payload.*text", summarize.schedule, "daily", bad, every="1d")
+        self.assertRaisesRegex(TypeError, r"jobs\[0\] is not a pair", summarize.publish_batch, [good])
+        self.assertRaisesRegex(TypeError, "sets kind itself", summarize.publish_batch, [(good, {"kind": "other"})])
+        self.assertRaisesRegex(TypeError, "sets kind itself", summarize.schedule, "daily", good, every="1d", kind="other")
+        self.assertEqual((self.agent.waiting, self.agent.schedules), ([], []))
+        results = asyncio.run(echo.publish_batch_async((text, {"key": text}) for text in "ab"))
+        self.assertEqual([(one.seq, one.key, one.kind, one.data) for one in self.agent.waiting], [
+            (results[0].seq, "a", "echo", b'"a"'), (results[1].seq, "b", "echo", b'"b"'),
+        ])  # fmt: skip
+        asyncio.run(echo.schedule_async("daily", "a", key="acme", every="1d"))
+        self.assertEqual([(one.key, one.kind, one.data) for one in self.agent.schedules], [("acme", "echo", b'"a"')])
+
     def test_publish_takes_what_a_step_takes(self):
         for value in (Doc("a"), {UUID(int=1): date(2030, 1, 2)}, [Decimal("1.10")], (1, 2), {3}, 17, True, None, Tone.DRY):
             publish("q", value)
             sent = self.agent.waiting.pop()
             self.assertEqual((sent.json(), sent.content_type), (message().step("s", lambda value=value: value), "application/json"))
         self.assertRaisesRegex(TypeError, "data.*object", publish, "q", object())
+
+
+class TestRetries(unittest.TestCase):
+    def settle(self, retry, function, queue_attempts=5):
+        """Return the result and the delay in seconds of each run of one job."""
+        job = define_job("q", "k", input=int, output=int, retry=retry)
+        with FakeAgent(max_attempts=queue_attempts) as agent, mock.patch("fairlead_client.outcome.log"):
+            job.publish(0)
+            agent.work(Worker("q", job.handle(function)))
+        self.last = agent.settled[-1]
+        return [(done.result, float(done.delay[:-1]) if done.delay else None) for done in agent.settled]
+
+    def test_every_failure_follows_the_definition(self):
+        async def task(number, _):
+            return 1 // number
+
+        def swallow(_, job):
+            with suppress(ValueError):
+                job.step("s", lambda: "text", type=int)
+            return 1
+
+        retry = Retry(max_attempts=4, backoff=[1, "1m"])
+        for function, says in ((lambda number, _: 1 // number, "^ZeroDiv"), (task, "^ZeroDiv"), (lambda *_: "text", "output"), (swallow, "step 's'")):
+            self.assertEqual(self.settle(retry, function), [("nack", 1), ("nack", 60), ("nack", 60), ("reject", None)])
+            self.assertRegex(self.last.reason, says)
+        self.assertIn("in swallow", self.last.traceback)
+
+    def test_the_queue_decides_the_rest(self):
+        self.assertEqual(self.settle(Retry(max_attempts=2), lambda *_: ""), [("nack", None), ("reject", None)])
+        for limit in (0, 2, 9):
+            self.assertEqual(self.settle(Retry(max_attempts=limit, backoff="1s"), lambda *_: "", 2), [("nack", 1), ("nack", None)])
+
+    def test_a_handler_keeps_its_verdicts_within_the_attempts(self):
+        verdicts = [Snooze(3), RetryAfter(2), Snooze(3), RetryAfter(2), Reject()]
+
+        def function(*_):
+            raise verdicts.pop(0)
+
+        retry = Retry(max_attempts=2, backoff=1)
+        self.assertEqual(self.settle(retry, function), [("snooze", 3), ("nack", 2), ("snooze", 3), ("reject", None)])
+        self.assertEqual(self.settle(retry, function), [("reject", None)])
+        self.assertEqual(self.settle(Retry(max_attempts=1), lambda *_: 1), [("ack", None)])
+
+    def test_mistakes_are_refused_at_once(self):
+        self.assertRaisesRegex(TypeError, "write Retry", define_job, "q", "k", input=int, retry=3)
+        for option, value in (("max_attempts", -1), ("max_attempts", "3"), ("backoff", "soon"), ("backoff", [None])):
+            self.assertRaisesRegex(ValueError, f"^{option} is", Retry, **{option: value})
 
 
 class TestTypedSteps(unittest.TestCase):

@@ -2,7 +2,7 @@
 
 from dataclasses import dataclass
 
-from fairlead_client import AsyncMessage, Message, Worker, define_job, signal, publish, work
+from fairlead_client import AsyncMessage, Message, Retry, Worker, define_job, signal, publish, work
 
 
 @dataclass
@@ -17,7 +17,7 @@ class Summary:
 
 summarize = define_job("docs", "summarize", input=Doc, output=Summary)
 backwards = define_job("docs", "backwards", input=Summary, output=Summary)
-title = define_job("docs", "title", input=Doc, output=str)
+title = define_job("docs", "title", input=Doc, output=str, retry=Retry(max_attempts=3, backoff=[1, "1m"]))
 log = define_job("docs", "log", input=list[Doc])
 
 
@@ -37,12 +37,16 @@ async def accepted() -> int:
     Worker("docs", {summarize.kind: summarize.handle(plain), "": print})
     publish("docs", Doc("a"))
     await log.publish_async([Doc("a")], delay="1h")
+    summarize.publish_batch([(Doc("a"), {"key": "acme", "cost": 3}), (Doc("b"), {})])
+    await summarize.schedule_async("daily", Doc("a"), every="1d")
     return summarize.result(summarize.publish(Doc("a"), key="acme").seq).words
 
 
 async def refused() -> None:
     summarize.publish(Summary(1))  # type: ignore[arg-type]
     await summarize.publish_async({"text": "a"})  # type: ignore[arg-type]
+    summarize.publish_batch([(Summary(1), {})])  # type: ignore[list-item]
+    summarize.schedule("daily", Summary(1), every="1d")  # type: ignore[arg-type]
     backwards.handle(plain)  # type: ignore[arg-type]
     backwards.handle(task)  # type: ignore[arg-type]
     title.handle(plain)  # type: ignore[arg-type]
