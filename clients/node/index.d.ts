@@ -524,7 +524,7 @@ export class FairleadError extends Error {
    * may have been stored; publishing it again is safe with an id.
    */
   code: string;
-  /** Of the agent's answer. */
+  /** Of the agent's answer. A call that the client itself refuses can have one too, such as 400 for `invalid_payload`. */
   status?: number;
   /** Which limit, with `queue_full`. */
   reason?: string;

@@ -20,7 +20,7 @@ const { withCause } = require('./verdict.js');
 /** @typedef {import('../index.js').JobHandler} JobHandler */
 
 /** @type {(problem: string, name?: string) => Error} */
-const invalidPayload = (problem, name = 'the payload') => new FairleadError('invalid_payload', `${name} is not valid: ${problem}`);
+const invalidPayload = (problem, name = 'the payload') => new FairleadError('invalid_payload', `${name} is not valid: ${problem}`, { status: 400 });
 
 /** @type {(problem: string) => Error} */
 const invalidOutput = (problem) => new FairleadError('invalid_output', `the output is not valid: ${problem}`);
@@ -53,6 +53,7 @@ function defineJob(queue, kind, { input, output, retry, ...unknown } = {}) {
     kind,
     publish: async (payload, options = {}) => publish(queue, ...await draft(payload, options)),
     async publishBatch(messages, options) {
+      /** @type {import('../index.js').BatchMessage[]} */
       const drafts = [];
       for (const message of messages) {
         const name = `messages[${drafts.length}]`;

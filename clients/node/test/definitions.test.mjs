@@ -32,7 +32,7 @@ test('a job can have no payload and no output', async () => {
 });
 
 test('an invalid payload is refused at the publish and rejected at the worker', async () => {
-  await assert.rejects(count.publish({ n: NaN }), { code: 'invalid_payload', message: /n: no number/ });
+  await assert.rejects(count.publish({ n: NaN }), { code: 'invalid_payload', status: 400, message: /n: no number/ });
   await assert.rejects(echo.publish(Promise.resolve(1)), { code: 'invalid_payload', message: /promise/ });
   const published = await publish('q', { n: '1' }, { kind: 'count' });
   await publish('q', '{', { kind: 'count' });

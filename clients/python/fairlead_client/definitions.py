@@ -138,7 +138,7 @@ class JobDefinition(Generic[In, Out]):
         try:
             return {**options, "data": self._input.write(payload), "kind": self.kind, "content_type": "application/json"}
         except ValueError as problem:
-            raise FairleadError("invalid_payload", f"{name} is not valid: {problem}") from None
+            raise FairleadError("invalid_payload", f"{name} is not valid: {problem}", status=400) from None
 
     def _begin(self, message: Message) -> Any:
         """Say how the job is retried, and return its payload. Catching errors here would miss those that the job's steps report."""

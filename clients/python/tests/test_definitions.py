@@ -113,7 +113,9 @@ class TestDefinitions(unittest.TestCase):
         self.assertEqual(asyncio.run(summarize.result_async(seq)), Summary(2))
 
     def test_an_invalid_payload_is_refused_at_both_ends(self):
-        self.assertRaisesRegex(FairleadError, "invalid_payload.*parts.0.text", summarize.publish, Doc("a", [Doc(17)]))
+        with self.assertRaisesRegex(FairleadError, "invalid_payload.*parts.0.text") as raised:
+            summarize.publish(Doc("a", [Doc(17)]))
+        self.assertEqual(raised.exception.status, 400)
         for data in ({"text": 17}, "{", b"\xff"):
             publish("q", data, kind="summarize")
         self.agent.work(Worker("q", summarize.handle(count)))
