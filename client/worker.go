@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"math"
 	"math/rand/v2"
+	"runtime"
 	"runtime/debug"
 	"sync"
 	"sync/atomic"
@@ -18,6 +19,9 @@ import (
 const (
 	pullWait           = 30 * time.Second
 	extensionsPerLease = 3
+	// briefPullWait replaces pullWait while the worker declares fewer slots than its concurrency. Only a new pull can
+	// declare a slot again.
+	briefPullWait = time.Second
 	// Each pull asks for at most 1/pullShares of the worker's concurrency, so that several pulls overlap and hide the
 	// round trip to a distant leader. That limit starts between minPull and maxPull. A smaller pull would cost more
 	// than its jobs, and maxPull jobs of 1 MiB still fit into MaxAnswer.
@@ -43,10 +47,12 @@ type job struct {
 	ctx          context.Context // the handler's context
 	cancel       context.CancelCauseFunc
 	running      bool        // the handler has not returned yet
+	session      *Session    // the session that pulled it
 	revoked      string      // why the job was revoked; "" if it was not
+	timedOut     bool        // the handler has run past the job's time limit
 	ignoreAck    bool        // the result becomes a nack: the handler was stopped, maybe without the agent's knowledge
 	extendedAt   time.Time   // when the lease was granted or last extended
-	timeoutTimer *time.Timer // enforces the time limit; nil if there is none
+	timeoutTimer *time.Timer // enforces the time limit, or abandons the handler; nil if neither is due
 	report       report
 	steps        stepRun
 	result       api.Settlement // written by the handler's goroutine before it sends the job to returned
@@ -84,6 +90,7 @@ type worker struct {
 	calls    sync.WaitGroup
 
 	session          *Session // nil while no session is open
+	runningInSession int      // the running handlers whose jobs that session has pulled
 	maxPerPull       int      // the most jobs that one pull requests
 	held             map[string]*job
 	running          int       // the number of running handlers
@@ -96,14 +103,16 @@ type worker struct {
 	pullAt           time.Time // the earliest time for the next pull
 	pullBackoff      time.Duration
 	extendAt         time.Time
-	extendPeriod     time.Duration     // the time between lease extensions
-	agentDown        bool              // the last request to the agent failed
-	sessions         int               // the number of sessions opened so far
-	warnedOfLimit    bool              // the capsule's concurrency limit was logged
-	warnedOfRefusal  bool              // a refusal of newer settlement fields was logged
-	abandoned        map[*job]bool     // abandoned handlers, which still count in running
+	extendPeriod     time.Duration // the time between lease extensions
+	agentDown        bool          // the last request to the agent failed
+	sessions         int           // the number of sessions opened so far
+	warnedOfLimit    bool          // the capsule's concurrency limit was logged
+	warnedOfRefusal  bool          // a refusal of newer settlement fields was logged
+	abandoned        map[*job]bool // abandoned handlers, which still count in running
+	stacks           stackDump
 	earlyRevocations map[string]string // reasons by token, for jobs whose pull response may still arrive
 	stopping         bool
+	toldToStop       bool // stopCtx has ended, so revoked handlers are abandoned
 	err              error
 }
 
@@ -147,7 +156,7 @@ func (w *worker) run(ctx context.Context) error {
 
 	var giveUp <-chan time.Time
 	var unsettled int // the number of unsettled jobs when giveUp was set
-	stopped := pullCtx.Done()
+	stopped, toldToStop := pullCtx.Done(), stopCtx.Done()
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
@@ -178,6 +187,9 @@ func (w *worker) run(ctx context.Context) error {
 			stopped, w.stopping = nil, true
 			w.announceStop(requests)
 			defer time.AfterFunc(hangUpTimeout, abandonPull).Stop()
+		case <-toldToStop:
+			toldToStop = nil
+			w.abandonRevokedLater()
 		case <-giveUp:
 			return errors.Join(w.err, fmt.Errorf("%w: %d", ErrUntold, len(w.held)-len(w.abandoned)))
 		}
@@ -220,15 +232,17 @@ func (w *worker) step(pulls, ctx context.Context, now time.Time) time.Duration {
 // pull starts a request for n jobs, which also carries the pending results. When the response arrives, the event loop
 // starts the handlers.
 func (w *worker) pull(ctx context.Context, n int) {
-	jobs, session := w.takePending(), w.session
+	jobs, session, slots := w.takePending(), w.session, w.slots()
 	w.pullsInFlight++
 	w.requested += n
-	r := PullRequest{Capsule: w.capsule, Max: n, Lease: w.lease, Session: session.ID, Slots: min(w.concurrency, api.MaxSlots), Settle: settlementsOf(jobs)}
+	r := PullRequest{Capsule: w.capsule, Max: n, Lease: w.lease, Session: session.ID, Slots: min(slots, api.MaxSlots), Settle: settlementsOf(jobs)}
 	idle := w.untilEmpty && len(w.held) == len(w.abandoned) // no held job can return to the queue, and no other pull is in flight
 	switch {
 	case idle: // without a wait, the agent responds only once it knows whether jobs are waiting
 	case w.untilEmpty:
 		r.Wait = idleWait
+	case slots < w.concurrency:
+		r.Wait = briefPullWait
 	default:
 		r.Wait = pullWait
 	}
@@ -240,8 +254,8 @@ func (w *worker) pull(ctx context.Context, n int) {
 			if err == nil {
 				w.recordAgentResult(nil)
 				w.handleSettleResults(jobs, got.SettleFailed)
-				w.warnOfCapsuleLimit(got)
-				w.startHandlers(got.Deliveries)
+				w.warnOfCapsuleLimit(got, slots)
+				w.startHandlers(got.Deliveries, session)
 				switch {
 				case !idle || len(got.Deliveries) > 0:
 				case got.Draining:
@@ -273,10 +287,14 @@ func (w *worker) pull(ctx context.Context, n int) {
 	})
 }
 
+// slots returns how many jobs the open session can run at once. The agent knows nothing of the handlers that an earlier
+// session has started, so each of them takes a slot away. The result is at least 1 while a handler is free.
+func (w *worker) slots() int { return w.concurrency - (w.running - w.runningInSession) }
+
 // warnOfCapsuleLimit logs a warning, once, if the capsule's concurrency limit keeps some of this worker's handlers
-// idle.
-func (w *worker) warnOfCapsuleLimit(got *PullResult) {
-	if w.warnedOfLimit || got.Concurrency == 0 || !got.Limited && got.Concurrency >= w.concurrency {
+// idle. slots is what the pull has declared.
+func (w *worker) warnOfCapsuleLimit(got *PullResult, slots int) {
+	if w.warnedOfLimit || got.Concurrency == 0 || !got.Limited && got.Concurrency >= slots {
 		return
 	}
 	w.warnedOfLimit = true
@@ -285,7 +303,7 @@ func (w *worker) warnOfCapsuleLimit(got *PullResult) {
 }
 
 // startHandlers registers the deliveries of one pull response as running jobs, and starts their handlers.
-func (w *worker) startHandlers(ds []api.Delivery) {
+func (w *worker) startHandlers(ds []api.Delivery, session *Session) {
 	w.pullBackoff = 0
 	w.remaining -= len(ds)
 	if len(ds) == 0 {
@@ -293,6 +311,9 @@ func (w *worker) startHandlers(ds []api.Delivery) {
 	}
 	now := time.Now()
 	w.lastStart = now
+	if session == w.session {
+		w.runningInSession += len(ds)
+	}
 	w.extendPeriod = max(ds[0].Deadline.Sub(now)/extensionsPerLease, time.Millisecond)
 	if at := now.Add(w.extendPeriod); len(w.held) == 0 || at.Before(w.extendAt) {
 		w.extendAt = at
@@ -300,7 +321,7 @@ func (w *worker) startHandlers(ds []api.Delivery) {
 	b := &batch{waiting: make(chan *job, len(ds))}
 	for i := range ds {
 		ctx, cancel := context.WithCancelCause(w.handlerCtx)
-		j := &job{Delivery: &ds[i], ctx: ctx, cancel: cancel, running: true, extendedAt: now}
+		j := &job{Delivery: &ds[i], ctx: ctx, cancel: cancel, running: true, session: session, extendedAt: now}
 		j.report.worker = w
 		w.watchTimeout(j)
 		w.held[j.Token] = j
@@ -360,6 +381,7 @@ func (w *worker) handle(j *job) {
 	j.steps.stopping, j.steps.askAt, j.steps.timeoutAt = w.stopCtx, j.GiveWayAt, j.TimeoutAt
 	m.report, m.steps = &j.report, &j.steps
 	err = w.handler(WithDelivery(j.ctx, j.Token), m)
+	runtime.KeepAlive(j) // a stack trace shows only live arguments reliably; see stackDump.find
 }
 
 // recordAgentResult tracks whether the agent is reachable, given the error of the latest request, and logs each change

@@ -18,7 +18,7 @@ import queue
 import socket
 import threading
 import time
-from typing import Any, Callable, Dict, List, Optional, Protocol, Tuple
+from typing import Any, Callable, Dict, List, Optional, Protocol, Set, Tuple
 from urllib.parse import quote
 
 from .connection import Connection
@@ -97,10 +97,11 @@ class Engine:
         self._early: Dict[str, str] = {}  # revocations that may have overtaken the answer to the pull
         self._running = 0  # handlers
         self._session = ""
+        self._earlier: Set[str] = set()  # the tokens of running handlers that an earlier session has started
         self._settlers: Dict[str, queue.SimpleQueue[Optional[Tuple[Held, Settlement]]]] = {}
         self._next_look = float("inf")
         self._over = False
-        self._watchdog = Watchdog(settings.concurrency, settings.abandon_after)
+        self._watchdog = Watchdog(settings.concurrency, settings.abandon_after, settings.cancel_grace)
 
     def run(self) -> None:
         """Work until stop is set and all that was taken is settled. Raise what the agent has against it."""
@@ -158,14 +159,14 @@ class Engine:
         while True:
             with self._changed:
                 self._changed.wait_for(lambda: self._stop.is_set() or self._session and len(self._held) < self._concurrency)
-                free, session = self._concurrency - len(self._held), self._session
+                free, session, taken = self._concurrency - len(self._held), self._session, len(self._earlier)
             if self._stop.is_set():
                 return
             if self._stalled:
                 time.sleep(TICK)
                 continue
             try:
-                body = self._ask(free, session)
+                body = self._ask(free, session, taken)
             except FairleadError as refused:
                 if self._stop.is_set():
                     return
@@ -176,28 +177,30 @@ class Engine:
                 pause.take()
             else:
                 pause.over()
-                self._note_limit()
+                self._note_limit(self._concurrency - taken)
                 if body:
-                    self._take(body)
+                    self._take(body, session)
 
-    def _ask(self, free: int, session: str) -> bytes:
+    def _ask(self, free: int, session: str, taken: int) -> bytes:
         """Return the jobs of the first preferred capsule that has some. If none has, wait for jobs of the worker's own."""
         lease = f"&lease={spelled(self._lease)}" if self._lease is not None else ""
 
         def pull(capsule: str, wait: str) -> bytes:
             path = f"/v1/capsules/{quote(capsule, safe='')}/pull?max={min(free, MAX_PULL)}&wait={wait}&session={session}{lease}"
-            return self._pulls.call("POST", path, headers=self._settings.pull_headers())
+            return self._pulls.call("POST", path, headers=self._settings.pull_headers(taken))
 
         for capsule in self._settings.preferred:
             if (body := pull(capsule, "0s")) or self._stop.is_set():
                 return body
+        if taken:  # only a new pull can declare those slots again
+            return pull(self._capsule, "1s")
         # A preferred capsule with a higher consumer_priority makes the worker's own stand by, so it must be asked again soon.
         return pull(self._capsule, "2s" if self._settings.preferred else "30s")
 
-    def _note_limit(self) -> None:
+    def _note_limit(self, slots: int) -> None:
         """Warn, once, that the capsule keeps handlers of this worker idle."""
         limit = int(self._pulls.fields.get(b"fairlead-concurrency", self._concurrency))
-        if not self._limited and (limit < self._concurrency or b"fairlead-limited" in self._pulls.fields):
+        if not self._limited and (limit < slots or b"fairlead-limited" in self._pulls.fields):
             self._limited = True
             log.warning(
                 "capsule %s lets all its workers run %d jobs at once, but this worker has %d handlers: raise capsules[].concurrency in the agent's configuration",
@@ -212,7 +215,7 @@ class Engine:
         self._stop.set()
         return True
 
-    def _take(self, body: bytes) -> None:
+    def _take(self, body: bytes, session: str) -> None:
         got = list(frames(body))
         now = time.monotonic()
         left = moment(got[0][0]["deadline"]).timestamp() - time.time()  # they all have the same lease
@@ -224,6 +227,8 @@ class Engine:
                 if delivery["queue"] not in self._settlers:
                     self._settlers[delivery["queue"]] = queue.SimpleQueue()
                     self._spawn(self._settle, self._settlers[delivery["queue"]])
+            if session != self._session:
+                self._earlier.update(delivery["token"] for delivery, _ in got)
             if now + left / 3 < self._next_look:
                 self._look.set()
             self._crew.begin(got, time.time())  # under the lock, so that no revocation overtakes it
@@ -239,6 +244,7 @@ class Engine:
             held = self._held[settlement["token"]]
             held.running = False
             self._running -= 1
+            self._earlier.discard(held.token)
             self._watchdog.abandoned.pop(held.token, None)
             if self._stop.is_set():
                 self._changed.notify_all()
@@ -307,7 +313,10 @@ class Engine:
             for held, status in zip(due, statuses):
                 if status == "unavailable":
                     held.extend_at = now
-                elif status not in ("ok", "already_settled"):
+                elif status == "already_settled":
+                    if held.running:  # else the answer is about its own settlement
+                        self._revoke(held.token, "expired")
+                elif status != "ok":
                     self._revoke(held.token, status)
             if "unavailable" in statuses:
                 pause.take()
@@ -339,7 +348,7 @@ class Engine:
             # A time limit also ends a handler that has ignored an earlier revocation.
             if held.revoked == "timeout" or held.revoked and reason != "timeout":
                 return
-            held.revoked = reason
+            held.revoked, held.revoked_at = reason, now
             if reason == "timeout":
                 held.void = True
                 held.limit = now
@@ -356,6 +365,8 @@ class Engine:
             with self._changed:
                 running = [held for held in self._held.values() if held.running]
                 self._stalled = frozen or self._watchdog.blocked(now)
+                if self._stop.is_set():
+                    self._watchdog.stopping_since = now if frozen else min(self._watchdog.stopping_since, now)
                 if self._watchdog.pings(running, now):
                     self._crew.probe()
                 if running and not frozen and self._watchdog.stalls(now):
@@ -373,7 +384,11 @@ class Engine:
             held.void = True
             self._revoke(held.token, reason)
         if self._watchdog.abandons(held, now):
-            log.error("the handler of %r ignores its time limit and is abandoned", held)
+            if held.revoked == "timeout":
+                log.error("the handler of %r ignores its time limit and is abandoned", held)
+            else:
+                log.error("the handler of %r ignores its revocation and is abandoned, because the worker is stopping", held)
+            self._crew.locate(held.token)
             self._crew.probe()
             if error := self._watchdog.error():
                 self._error = error
@@ -410,6 +425,7 @@ class Engine:
         """Begin a session. An agent that has just come back learns at once what still runs here."""
         with self._changed:
             self._session = session
+            self._earlier = {token for token, held in self._held.items() if held.running}
             self._watchdog.away_since = math.inf
             for held in self._held.values():
                 held.extend_at = 0
