@@ -6,14 +6,16 @@ import asyncio
 import itertools
 import json
 import unittest
+from contextlib import suppress
 from dataclasses import dataclass, field
 from datetime import date, datetime, timedelta, timezone
 from decimal import Decimal
 from enum import Enum
 from typing import Any, Literal, Optional, Union
+from unittest import mock
 from uuid import UUID
 
-from fairlead_client import FairleadError, Worker, define_job, publish
+from fairlead_client import FairleadError, Reject, Retry, RetryAfter, Snooze, Worker, define_job, publish
 from fairlead_client.schemas import Schema
 from fairlead_client.testing import FakeAgent, async_message, message
 
@@ -111,7 +113,9 @@ class TestDefinitions(unittest.TestCase):
         self.assertEqual(asyncio.run(summarize.result_async(seq)), Summary(2))
 
     def test_an_invalid_payload_is_refused_at_both_ends(self):
-        self.assertRaisesRegex(FairleadError, "invalid_payload.*parts.0.text", summarize.publish, Doc("a", [Doc(17)]))
+        with self.assertRaisesRegex(FairleadError, "invalid_payload.*parts.0.text") as raised:
+            summarize.publish(Doc("a", [Doc(17)]))
+        self.assertEqual(raised.exception.status, 400)
         for data in ({"text": 17}, "{", b"\xff"):
             publish("q", data, kind="summarize")
         self.agent.work(Worker("q", summarize.handle(count)))
@@ -142,12 +146,74 @@ class TestDefinitions(unittest.TestCase):
         self.assertRaisesRegex(TypeError, "dictionary", Worker, "q", [print])
         self.assertRaisesRegex(ValueError, "two handlers", Worker, "q", [summarize.handle(count)] * 2)
 
+    def test_a_batch_and_a_schedule_are_validated(self):
+        bad, good = Doc(17), Doc("a")
+        self.assertRaisesRegex(FairleadError, r"invalid_payload.*jobs\[1\].*text", summarize.publish_batch, [(good, {}), (bad, {})])
+        self.assertRaisesRegex(FairleadError, "invalid_payload.*text", summarize.schedule, "daily", bad, every="1d")
+        self.assertRaisesRegex(TypeError, r"jobs\[0\] is not a pair", summarize.publish_batch, [good])
+        self.assertRaisesRegex(TypeError, "sets kind itself", summarize.publish_batch, [(good, {"kind": "other"})])
+        self.assertRaisesRegex(TypeError, "sets kind itself", summarize.schedule, "daily", good, every="1d", kind="other")
+        self.assertEqual((self.agent.waiting, self.agent.schedules), ([], []))
+        results = asyncio.run(echo.publish_batch_async((text, {"key": text}) for text in "ab"))
+        self.assertEqual([(one.seq, one.key, one.kind, one.data) for one in self.agent.waiting], [
+            (results[0].seq, "a", "echo", b'"a"'), (results[1].seq, "b", "echo", b'"b"'),
+        ])  # fmt: skip
+        asyncio.run(echo.schedule_async("daily", "a", key="acme", every="1d"))
+        self.assertEqual([(one.key, one.kind, one.data) for one in self.agent.schedules], [("acme", "echo", b'"a"')])
+
     def test_publish_takes_what_a_step_takes(self):
         for value in (Doc("a"), {UUID(int=1): date(2030, 1, 2)}, [Decimal("1.10")], (1, 2), {3}, 17, True, None, Tone.DRY):
             publish("q", value)
             sent = self.agent.waiting.pop()
             self.assertEqual((sent.json(), sent.content_type), (message().step("s", lambda value=value: value), "application/json"))
         self.assertRaisesRegex(TypeError, "data.*object", publish, "q", object())
+
+
+class TestRetries(unittest.TestCase):
+    def settle(self, retry, function, queue_attempts=5):
+        """Return the result and the delay in seconds of each run of one job."""
+        job = define_job("q", "k", input=int, output=int, retry=retry)
+        with FakeAgent(max_attempts=queue_attempts) as agent, mock.patch("fairlead_client.outcome.log"):
+            job.publish(0)
+            agent.work(Worker("q", job.handle(function)))
+        self.last = agent.settled[-1]
+        return [(done.result, float(done.delay[:-1]) if done.delay else None) for done in agent.settled]
+
+    def test_every_failure_follows_the_definition(self):
+        async def task(number, _):
+            return 1 // number
+
+        def swallow(_, job):
+            with suppress(ValueError):
+                job.step("s", lambda: "text", type=int)
+            return 1
+
+        retry = Retry(max_attempts=4, backoff=[1, "1m"])
+        for function, says in ((lambda number, _: 1 // number, "^ZeroDiv"), (task, "^ZeroDiv"), (lambda *_: "text", "output"), (swallow, "step 's'")):
+            self.assertEqual(self.settle(retry, function), [("nack", 1), ("nack", 60), ("nack", 60), ("reject", None)])
+            self.assertRegex(self.last.reason, says)
+        self.assertIn("in swallow", self.last.traceback)
+
+    def test_the_queue_decides_the_rest(self):
+        self.assertEqual(self.settle(Retry(max_attempts=2), lambda *_: ""), [("nack", None), ("reject", None)])
+        for limit in (0, 2, 9):
+            self.assertEqual(self.settle(Retry(max_attempts=limit, backoff="1s"), lambda *_: "", 2), [("nack", 1), ("nack", None)])
+
+    def test_a_handler_keeps_its_verdicts_within_the_attempts(self):
+        verdicts = [Snooze(3), RetryAfter(2), Snooze(3), RetryAfter(2), Reject()]
+
+        def function(*_):
+            raise verdicts.pop(0)
+
+        retry = Retry(max_attempts=2, backoff=1)
+        self.assertEqual(self.settle(retry, function), [("snooze", 3), ("nack", 2), ("snooze", 3), ("reject", None)])
+        self.assertEqual(self.settle(retry, function), [("reject", None)])
+        self.assertEqual(self.settle(Retry(max_attempts=1), lambda *_: 1), [("ack", None)])
+
+    def test_mistakes_are_refused_at_once(self):
+        self.assertRaisesRegex(TypeError, "write Retry", define_job, "q", "k", input=int, retry=3)
+        for option, value in (("max_attempts", -1), ("max_attempts", "3"), ("backoff", "soon"), ("backoff", [None])):
+            self.assertRaisesRegex(ValueError, f"^{option} is", Retry, **{option: value})
 
 
 class TestTypedSteps(unittest.TestCase):
@@ -166,6 +232,30 @@ class TestTypedSteps(unittest.TestCase):
         steps = {}
         self.assertRaisesRegex(ValueError, "step 'read'.*text", message(steps=steps).step, "read", lambda: Doc(17), type=Doc)
         self.assertEqual(steps, {})
+
+    def test_a_lost_value_rejects_the_job_at_once(self):
+        def plain(job):
+            with suppress(Exception):
+                seen.append(job.step("s", compute, type=type(value)))
+
+        async def task(job):
+            with suppress(Exception):
+                seen.append(await job.step("s", compute, type=type(value)))
+
+        def compute():
+            seen.append("ran")
+            return value
+
+        losses = ((Booking(Refund(5)), "action: .*Refund.*Charge"), (Price(1), "cents: .*twice"), ({1: "a", "1": "b"}, "2 items"))
+        for (value, says), handler in itertools.product(losses, (plain, task)):
+            seen, steps = [], {}
+            with self.subTest(value), FakeAgent(max_attempts=3) as agent:
+                publish("q", "")
+                agent.work(Worker("q", handler))
+                self.assertEqual(([done.result for done in agent.settled], seen), (["reject"], ["ran"]))
+                self.assertRegex(agent.settled[0].reason, f"step 's'.*{says}")
+                self.assertRaises(Reject, message(steps=steps).step, "s", compute, type=type(value))
+                self.assertEqual(steps, {})
 
 
 class TestSchemas(unittest.TestCase):
@@ -200,14 +290,12 @@ class TestSchemas(unittest.TestCase):
         Stamped.clock = (f"{salt:060}" for salt in itertools.count())
         self.assertRaisesRegex(ValueError, "^at: .*twice", Schema(Stamped).write, Stamped())
 
-    def test_only_a_publish_refuses_a_loss(self):
+    def test_a_publish_refuses_a_loss(self):
         with FakeAgent():
             self.assertRaisesRegex(FairleadError, "invalid_payload.*action", define_job("q", "k", input=Booking).publish, Booking(Refund(5)))
 
     def test_finished_work_is_stored_and_its_change_is_logged(self):
         for annotation, value, stored, says in (
-            (Booking, Booking(Refund(5)), {"action": {"amount": 5}}, "action: .*Refund.*Charge"),
-            (Price, Price(1), {"cents": 100}, "cents: "),
             (list[Union[date, str]], [date(2030, 1, 2)], ["2030-01-02"], "0: .*date.*str"),
             (list[Optional[float]], [float("nan")], [None], "0: .*float.*None"),
         ):
@@ -217,6 +305,14 @@ class TestSchemas(unittest.TestCase):
                 message(steps=steps).step("s", lambda value=value: value, type=annotation)
                 self.assertEqual((job.output, steps), (stored, {"s": stored}))
                 self.assertRegex("\n".join(logs.output), f"^.*output.*{says}.*\n.*step 's'.*{says}.*$")
+
+    def test_an_output_is_stored_despite_a_loss(self):
+        for value, stored, says in ((Booking(Refund(5)), {"action": {"amount": 5}}, "action: .*Refund.*Charge"), (Price(1), {"cents": 100}, "cents: ")):
+            job = message("1", kind="k")
+            with self.subTest(value), self.assertLogs("fairlead_client", "WARNING") as logs:
+                define_job("q", "k", input=int, output=type(value)).handle(lambda *_, value=value: value)(job)
+                self.assertEqual(job.output, stored)
+                self.assertRegex("\n".join(logs.output), f"^.*output.*{says}.*$")
 
     def test_a_value_that_cannot_be_compared_is_stored(self):
         self.assertEqual(Schema(Union[Decimal, str]).write(Decimal("sNaN")), '"sNaN"')
