@@ -119,8 +119,8 @@ func New(cfg *config.Config, o Options) *Agent {
 // when the sockets answer, which takes a few seconds at most, even if NATS is unreachable.
 //
 // Its errors usually have a local cause: another agent answers on the socket ([socket.ErrAlreadyRunning]), the
-// credentials cannot be read, the store is in use, or a TCP address is taken ([tcp.ErrInUse]). Call Start once. After
-// Stop, it returns [ErrStopped].
+// credentials cannot be read, the store is in use or belongs to another user, or a TCP address is taken
+// ([tcp.ErrInUse]). Call Start once. After Stop, it returns [ErrStopped].
 func (a *Agent) Start(ctx context.Context) error {
 	if a.node.Life.Err() != nil { // Stop runs only once, so nothing could stop a later start
 		return ErrStopped
@@ -138,9 +138,18 @@ func (a *Agent) Start(ctx context.Context) error {
 // queues to be set up, and then begins to serve. After an error, the caller must stop the agent.
 func (a *Agent) start(ctx context.Context) error {
 	started := time.Now()
+	e := a.node.Settings().NATS.Embedded
+	if e != nil { // before the sockets, whose files the store's owner could not use either
+		if err := checkStoreOwner(string(storeFolderOf(e))); err != nil {
+			return err
+		}
+	}
 	// Open the sockets first. If an agent is already running on them, this agent must fail before its heartbeats can
 	// disturb that one.
 	if err := a.listen(); err != nil {
+		if e != nil {
+			err = errors.Join(err, storeFolderOf(e).checkUnused())
+		}
 		return err
 	}
 	startCtx, cancel := context.WithTimeout(ctx, startTimeout)
@@ -158,6 +167,10 @@ func (a *Agent) start(ctx context.Context) error {
 	a.scheduler.WatchProgress()
 	a.startLeaderDuties(a.node.Settings().Queues)
 	a.node.Go(a.node.WatchProblems)
+	if e != nil {
+		storeFolderOf(e).recordAddress(a.node.Settings().Listen.Socket)
+		a.node.Go(a.watchDisk)
+	}
 	a.node.Go(a.node.SweepAdHoc)
 	a.node.Go(a.emitter.WatchSubscriptions)
 	select {
@@ -182,9 +195,13 @@ func (a *Agent) start(ctx context.Context) error {
 // background.
 func (a *Agent) connect(ctx context.Context) (*broker.Client, error) {
 	cfg := a.node.Settings()
+	server, err := prepareStore(cfg.NATS, a.log)
+	if err != nil {
+		return nil, err
+	}
 	largest := slices.MaxFunc(cfg.Queues, func(a, b config.Queue) int { return cmp.Compare(a.Limits.MaxPayload, b.Limits.MaxPayload) })
 	client, err := broker.Connect(ctx, broker.Options{
-		NATS: cfg.NATS, Bucket: cfg.Coordination.Bucket, Agent: cfg.Agent.ID, Logger: a.log, Counters: &a.node.Counters,
+		NATS: server, Bucket: cfg.Coordination.Bucket, Agent: cfg.Agent.ID, Logger: a.log, Counters: &a.node.Counters,
 		MaxPayload: largest.Limits.MaxPayload, Queues: cfg.Queues, InProcess: a.o.InProcess,
 	})
 	if err != nil {

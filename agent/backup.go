@@ -34,6 +34,8 @@ func CreateBackup(ctx context.Context, cfg *config.Config, dir string, progress 
 		remote := *cfg
 		remote.NATS.Embedded = nil
 		cfg = &remote
+	} else if e != nil && storeFolderOf(e).isEmpty() {
+		return BackupSummary{}, fmt.Errorf("there is no store in %s, so there is nothing to back up: check nats.embedded.store_dir; a relative path starts at the working folder", storeFolderOf(e))
 	}
 	client, err := connectOnce(ctx, cfg, hclog.NewNullLogger(), running)
 	if err != nil {
@@ -59,7 +61,7 @@ func reachRunningServer(e config.Embedded) (serverDialer, error) {
 	if errors.Is(err, syscall.EINVAL) {
 		err = errors.New("the path of store_dir is too long for a socket")
 	}
-	return nil, fmt.Errorf("the store %s is in use, and the backup cannot connect to its embedded NATS server (%w): restart the agent if it is older than this command, or set nats.embedded.listen, or stop the agent", e.StoreDir, err)
+	return nil, fmt.Errorf("the store %s is in use, and the backup cannot connect to its embedded NATS server (%w): restart the agent if it is older than this command, or set nats.embedded.listen, or stop the agent", storeFolderOf(&e), err)
 }
 
 // localAddress returns the address to dial to reach a local listener. It replaces an empty or wildcard host with
@@ -87,8 +89,15 @@ func RestoreBackup(ctx context.Context, cfg *config.Config, dir string, replace 
 	if err != nil {
 		return BackupSummary{}, fmt.Errorf("%w; nothing was changed", err)
 	}
-	if e := cfg.NATS.Embedded; e != nil && embedded.InUse(e.StoreDir) {
-		return BackupSummary{}, fmt.Errorf("an agent is using the store %s: stop the agent before you restore; nothing was changed", e.StoreDir)
+	if e := cfg.NATS.Embedded; e != nil {
+		switch store := storeFolderOf(e); {
+		case embedded.InUse(string(store)):
+			return BackupSummary{}, fmt.Errorf("an agent is using the store %s: stop the agent before you restore; nothing was changed", store)
+		case store.isEmpty():
+			progress("creating a new, empty store in " + string(store))
+		default:
+			progress("restoring into the store " + string(store))
+		}
 	}
 	client, err := connectOnce(ctx, cfg, hclog.NewNullLogger(), nil)
 	if err != nil {

@@ -20,20 +20,28 @@ import (
 // seconds. If running is not nil, it connects through it instead of dialing cfg's servers.
 func connectOnce(ctx context.Context, cfg *config.Config, log hclog.Logger, running serverDialer) (*broker.Client, error) {
 	if e := cfg.NATS.Embedded; e != nil {
-		if err := checkStoreOwner(e.StoreDir); err != nil {
+		if err := checkStoreOwner(string(storeFolderOf(e))); err != nil {
 			return nil, err
 		}
+	}
+	server, err := prepareStore(cfg.NATS, log)
+	if err != nil {
+		return nil, err
 	}
 	began := time.Now()
 	connectCtx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
-	client, err := broker.Connect(connectCtx, broker.Options{NATS: cfg.NATS, Bucket: cfg.Coordination.Bucket, Agent: cfg.Agent.ID, Queues: cfg.Queues, Logger: log, InProcess: running})
+	client, err := broker.Connect(connectCtx, broker.Options{NATS: server, Bucket: cfg.Coordination.Bucket, Agent: cfg.Agent.ID, Queues: cfg.Queues, Logger: log, InProcess: running})
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrBroker, err)
 	}
 	if !client.Connected() {
 		reason := client.Connection().LastError
+		failed, _ := client.StorageProblems("")
 		client.Close()
+		if failed != "" { // an embedded server waits for its disk
+			return nil, fmt.Errorf("%w: %s", ErrBroker, failed)
+		}
 		return nil, fmt.Errorf("%w: no connection within %v (%s); is the server at %s running, and are the credentials correct?", ErrBroker, time.Since(began).Round(100*time.Millisecond), reason, cfg.NATS.URLs)
 	}
 	client.Streams.ExpectEvents(cfg)

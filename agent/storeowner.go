@@ -1,28 +1,108 @@
 package agent
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"os/user"
 	"path/filepath"
+	"slices"
+	"strings"
 	"syscall"
+
+	"golang.org/x/sys/unix"
 )
 
-// checkStoreOwner returns an error if root is about to open an embedded store that another user's agent has created.
-// That agent could not read the files that root's server would write.
+const (
+	// storeLockFile and storeDataDir are what an embedded server keeps in its store_dir. Anything else there may be the
+	// operator's.
+	storeLockFile, storeDataDir = "fairlead.lock", "jetstream"
+	// mostNamedFiles is how many foreign files an error names.
+	mostNamedFiles = 3
+)
+
+// serverFileTypes are the extensions of the files that the server opens. It ignores others, such as an operator's notes.
+var serverFileTypes = []string{".blk", ".dat", ".db", ".inf", ".lock", ".sum", ".tmp"}
+
+// checkStoreOwner returns an error if this process must not open the embedded store, because of who owns its files:
+//
+//   - Root must not open a store that another user's agent has created. That agent could not read root's files.
+//   - Another user must be able to use all files. The server would start without the streams that it cannot load.
 func checkStoreOwner(storeDir string) error {
+	if os.Geteuid() != 0 {
+		return checkForeignFiles(storeDir)
+	}
 	// The folder's own owner proves nothing, because a volume may belong to anyone. The first server creates this file.
-	info, err := os.Stat(filepath.Join(storeDir, "fairlead.lock"))
-	if err != nil || os.Geteuid() != 0 {
+	uid, known := ownerOf(filepath.Join(storeDir, storeLockFile))
+	if !known || uid == 0 {
 		return nil // the server reports a folder that it cannot use
 	}
-	stat, known := info.Sys().(*syscall.Stat_t)
-	if !known || stat.Uid == 0 {
+	return fmt.Errorf("the store %s belongs to the user %s, whose agent could not read the files that root writes: run this command as that user "+
+		"(runuser -u %[2]s -- COMMAND). If root is to use the store from now on, first run: chown -R root %[1]s", storeDir, userName(uid))
+}
+
+// checkForeignFiles returns an error that names the server's files and folders that belong to another user, and that
+// this process cannot read and write.
+func checkForeignFiles(storeDir string) error {
+	var foreign []string
+	check := func(name string, access uint32) {
+		if uid, denied := deniedBy(filepath.Join(storeDir, name), access); denied {
+			foreign = append(foreign, fmt.Sprintf("%s (owner %s)", name, userName(uid)))
+		}
+	}
+	check(".", unix.X_OK)
+	visit := func(name string, entry fs.DirEntry, err error) error {
+		switch {
+		case err != nil: // the server reports what else is wrong with its files
+		case entry.IsDir() && entry.Name() == "lost+found":
+			return fs.SkipDir
+		case entry.IsDir():
+			check(name, unix.R_OK|unix.W_OK|unix.X_OK)
+		case slices.Contains(serverFileTypes, filepath.Ext(name)):
+			check(name, unix.R_OK|unix.W_OK)
+		}
 		return nil
 	}
-	owner := fmt.Sprint(stat.Uid)
-	if u, err := user.LookupId(owner); err == nil {
-		owner = u.Username
+	for _, name := range []string{storeLockFile, storeDataDir} {
+		_ = fs.WalkDir(os.DirFS(storeDir), name, visit) // visit returns no error
 	}
-	return fmt.Errorf("the store %s belongs to the user %s, whose agent could not read the files that root writes: run this command as that user (runuser -u %[2]s -- COMMAND)", storeDir, owner)
+	if len(foreign) == 0 {
+		return nil
+	}
+	if more := len(foreign) - mostNamedFiles; more > 0 {
+		foreign = append(foreign[:mostNamedFiles], fmt.Sprintf("and %d more", more))
+	}
+	return fmt.Errorf("the store %s has files of another user, which the user %s cannot use: %s. Nothing was changed. "+
+		"If the store is meant for this user, run as root: chown -R %[2]s %[1]s", storeDir, userName(os.Geteuid()), strings.Join(foreign, ", "))
+}
+
+// deniedBy returns the owner of path, and whether that is another user who denies this process the given access.
+func deniedBy(path string, access uint32) (uid int, denied bool) {
+	uid, known := ownerOf(path)
+	if !known || uid == os.Geteuid() {
+		return uid, false
+	}
+	return uid, errors.Is(unix.Faccessat(unix.AT_FDCWD, path, access, unix.AT_EACCESS), unix.EACCES)
+}
+
+func ownerOf(path string) (uid int, known bool) {
+	info, err := os.Stat(path)
+	if err != nil {
+		return 0, false
+	}
+	stat, known := info.Sys().(*syscall.Stat_t)
+	if !known {
+		return 0, false
+	}
+	return int(stat.Uid), true
+}
+
+// userName returns the name of a user, or the number if the system knows no name.
+func userName(uid int) string {
+	id := fmt.Sprint(uid)
+	if u, err := user.LookupId(id); err == nil {
+		return u.Username
+	}
+	return id
 }

@@ -32,7 +32,7 @@ func newServiceManager(t *testing.T) *serviceManager {
 	return &serviceManager{t, path, conn}
 }
 
-// awaitMessage returns the next message that begins with a line, passing over signs of life.
+// awaitMessage returns the next message that begins with a line, passing over signs of life and updates of the warnings.
 func (m *serviceManager) awaitMessage(first string) string {
 	m.t.Helper()
 	buffer := make([]byte, 4096)
@@ -47,7 +47,7 @@ func (m *serviceManager) awaitMessage(first string) string {
 		said := string(buffer[:n])
 		if line, _, _ := strings.Cut(said, "\n"); line == first {
 			return said
-		} else if line != "WATCHDOG=1" {
+		} else if line != "WATCHDOG=1" && !strings.HasPrefix(line, "STATUS=") {
 			m.t.Fatalf("the agent says %q, want %s", said, first)
 		}
 	}

@@ -19,16 +19,20 @@ func (a *app) statusCommand() *cobra.Command {
 		Use:   "status",
 		Short: "Show the status of this agent, its capsules (lists of queues) and the other agents",
 		Example: `  fairlead status
-  fairlead status -o json | jq .broker.connected`,
+  fairlead status -o json | jq .broker.connected
+  fairlead status --fail-on-warning >/dev/null     # for cron or a timer`,
 		Args: cobra.NoArgs,
 	}
+	var shown *api.AgentStatus
 	setQuery(a, command, a.addSocketFlag(command), func(ctx context.Context, c *client.Client, _ []string) (statusWithAdvice, error) {
 		s, err := c.Status(ctx)
+		shown = s
 		if err != nil || !s.Broker.Connected || command.Flag("output").Value.String() == "json" {
 			return statusWithAdvice{AgentStatus: s}, err
 		}
 		return statusWithAdvice{s, fetchQueueAdvice(ctx, c)}, nil
 	}, printStatus)
+	addFailOnWarningFlag(command, &shown)
 	return command
 }
 
@@ -65,7 +69,7 @@ func printStatus(w io.Writer, s statusWithAdvice) {
 	for i := range s.Subscriptions {
 		t.row("events", s.Subscriptions[i].Queue+": "+subscriptionLine(&s.Subscriptions[i]))
 	}
-	for _, warning := range append(s.DescribeFailing(), s.Warnings...) {
+	for _, warning := range warningsOf(s.AgentStatus) {
 		t.row("warning", warning)
 	}
 	for _, advice := range s.advice {

@@ -1,5 +1,5 @@
-// Package systemd notifies the service manager that a service is ready, reloading, stopping or still alive. It
-// implements the protocol of sd_notify(3), which sends datagrams to the socket in NOTIFY_SOCKET.
+// Package systemd notifies the service manager that a service is ready, reloading, stopping or still alive, and of
+// its warnings. It implements the protocol of sd_notify(3), which sends datagrams to the socket in NOTIFY_SOCKET.
 //
 // # Guarantees
 //

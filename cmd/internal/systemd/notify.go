@@ -1,25 +1,34 @@
 package systemd
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net"
 	"os"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sys/unix"
 )
 
-// sendTimeout is how long a notification may block if the service manager is not reading its socket.
-const sendTimeout = time.Second
+const (
+	// sendTimeout is how long a notification may block if the service manager is not reading its socket.
+	sendTimeout = time.Second
+	// checkInterval is how often Watch checks a service that has no watchdog.
+	checkInterval = 10 * time.Second
+	// maxStatusBytes limits a status, because systemd drops a notification of more than 4096 bytes.
+	maxStatusBytes = 2000
+)
 
 // Notifier sends notifications to the service manager. All methods of a nil Notifier do nothing. It is safe for
 // concurrent use.
 type Notifier struct {
 	conn     *net.UnixConn
 	watchdog time.Duration
+	text     atomic.Value // the latest status of Ready or Stopping, as a string
 }
 
 // New connects to the socket in NOTIFY_SOCKET, and reads the environment through lookup. It returns a nil Notifier and
@@ -69,11 +78,25 @@ func (n *Notifier) send(lines ...string) {
 }
 
 // statusLine returns a STATUS= line for text. It collapses whitespace, so that a newline in text cannot start another
-// notification.
-func statusLine(text string) string { return "STATUS=" + strings.Join(strings.Fields(text), " ") }
+// notification, and shortens a long text.
+func statusLine(text string) string {
+	text = strings.Join(strings.Fields(text), " ")
+	if len(text) > maxStatusBytes {
+		text = text[:maxStatusBytes] + "…"
+	}
+	return "STATUS=" + strings.ToValidUTF8(text, "")
+}
+
+// sendStatus sends lines together with a new status, which it keeps for Watch.
+func (n *Notifier) sendStatus(text string, lines ...string) {
+	if n != nil {
+		n.text.Store(text)
+		n.send(append(lines, statusLine(text))...)
+	}
+}
 
 // Ready tells the service manager that the service has started or has finished a reload. text is the status to display.
-func (n *Notifier) Ready(text string) { n.send("READY=1", statusLine(text)) }
+func (n *Notifier) Ready(text string) { n.sendStatus(text, "READY=1") }
 
 // Reloading tells the service manager that the service is reloading its configuration. Call Ready when the reload is
 // over.
@@ -88,24 +111,31 @@ func (n *Notifier) Reloading() {
 // Stopping tells the service manager that the service is shutting down, and extends its stop timeout to within. text is
 // the status to display.
 func (n *Notifier) Stopping(text string, within time.Duration) {
-	n.send("STOPPING=1", "EXTEND_TIMEOUT_USEC="+strconv.FormatInt(within.Microseconds(), 10), statusLine(text))
+	n.sendStatus(text, "STOPPING=1", "EXTEND_TIMEOUT_USEC="+strconv.FormatInt(within.Microseconds(), 10))
 }
 
-// Watch sends watchdog keep-alives until ctx ends. Before each one it calls alive, with a timeout of a third of the
-// watchdog period, and skips the keep-alive if alive returns false. Watch returns at once if the watchdog is not
-// enabled.
-func (n *Notifier) Watch(ctx context.Context, alive func(context.Context) bool) {
-	if n == nil || n.watchdog == 0 {
+// Watch calls check until ctx ends: three times in each watchdog period, or every checkInterval without a watchdog. A
+// call may take until the next is due. If the service is alive, Watch sends a watchdog keep-alive, and adds the
+// service's warnings to the displayed status.
+func (n *Notifier) Watch(ctx context.Context, check func(context.Context) (warnings []string, alive bool)) {
+	if n == nil {
 		return
 	}
-	every := time.NewTicker(n.watchdog / 3)
+	interval := cmp.Or(n.watchdog/3, checkInterval)
+	every := time.NewTicker(interval)
 	defer every.Stop()
-	for {
-		asked, cancel := context.WithTimeout(ctx, n.watchdog/3)
-		if alive(asked) {
-			n.send("WATCHDOG=1")
-		}
+	for warned := false; ; {
+		asked, cancel := context.WithTimeout(ctx, interval)
+		warnings, alive := check(asked)
 		cancel()
+		if alive && n.watchdog > 0 {
+			n.send("WATCHDOG=1") // on its own, so that it arrives even if the manager refuses the status
+		}
+		if alive && (warned || len(warnings) > 0) {
+			text, _ := n.text.Load().(string)
+			n.send(statusLine(strings.Join(append([]string{text}, warnings...), "; WARNING: ")))
+			warned = len(warnings) > 0
+		}
 		select {
 		case <-every.C:
 		case <-ctx.Done():
