@@ -113,6 +113,8 @@ func read(t *testing.T, p *page) {
 		case "nats":
 			url = harness.StartNATSWith(t, `server_name: "nats-0"`).URL
 			replaced = append(replaced, "nats://nats:4222", url)
+		case "cluster":
+			replaced = append(replaced, givenThreeHosts(t)...)
 		case "celery", "django":
 			replaced = append(replaced, givenFramework(t, given)...)
 		case "postgres":
