@@ -8,7 +8,11 @@ if [ $# -ne 3 ] || ! [ "$3" -ge 1 ] 2>/dev/null; then
 fi
 config=$1 keep=$3
 # The working folder stays as it is, because a relative store_dir starts there.
-folder=$(CDPATH='' cd -- "$2" && pwd -P)
+case $2 in
+/*) folder=$2 ;;
+*) folder=$PWD/$2 ;;
+esac
+(cd "$folder") # fails if the folder is missing, as on a disk that is not mounted
 no_room=73 # the exit code of a backup that has stopped to leave room for jobs
 
 # older_backups prints the names of this script's backups except the newest, from the oldest on. The newest is the one that

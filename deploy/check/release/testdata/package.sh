@@ -21,6 +21,14 @@ fairlead wait
 runuser -u fairlead -- fairlead publish orders 'an order' || fail "it does not take a message"
 ! runuser -u nobody -g fairlead -- ls /var/lib/fairlead || fail "an app can read the store"
 
+systemctl stop fairlead
+refused fairlead run --config /etc/fairlead/fairlead.yaml -- true
+chown -R root:root /var/lib/fairlead/jetstream
+refused systemctl start fairlead
+eventually sh -c "journalctl -u fairlead | grep 'chown -R fairlead /var/lib/fairlead'"
+chown -R fairlead /var/lib/fairlead
+eventually sh -c "fairlead peek orders | grep 'an order'"
+
 cp /etc/fairlead/fairlead.yaml right.yaml
 echo 'queues: 17' >/etc/fairlead/fairlead.yaml
 ! systemctl reload fairlead || fail "the reload of a wrong file succeeds"
