@@ -30,14 +30,21 @@ func (c *Capsule) Slots(queue string) spare.Report {
 		return spare.Report{Slots: own.load.Unsettled(), Standby: len(c.pulls) > 0}
 	}
 	slots, known := c.workerSlots(now)
+	var others spare.OtherQueues
 	for _, s := range c.sources {
+		if s == own {
+			continue
+		}
+		running := s.load.Unsettled()
+		others.Running += running
 		// A queue with a backlog takes every slot that is left free. If its slots did not count, the named queue would
 		// leave it one slot after another.
-		if s != own && s.fullTakes < backlogTakes {
-			slots -= s.load.Unsettled()
+		if s.fullTakes >= backlogTakes {
+			others.Counted += running
+			others.Doubtful += (running*s.doubtful + 50) / 100
 		}
 	}
-	return spare.Report{Slots: max(slots, 0), Unknown: !known}
+	return spare.Report{Slots: max(slots-others.Running+others.Counted, 0), Unknown: !known, Others: others}
 }
 
 // ProvenSlots returns how many jobs of the named queue the capsule runs, plus those that its open pulls ask for.
@@ -58,7 +65,7 @@ func (c *Capsule) standsBy(s *source) bool { return s.standby || c.takesOneJob(s
 // workerSlots returns how many jobs of all queues the workers can run at once. known is false while a worker has not
 // declared its slots.
 func (c *Capsule) workerSlots(now time.Time) (slots int, known bool) {
-	k, unsettled, running := &c.capacity, c.unsettled(), 0
+	k, unsettled, running, overdue := &c.capacity, c.unsettled(), 0, 0
 	for session, d := range k.sessions { // order does not matter: these are sums
 		if session.Err() != nil { // its jobs may be reported as lost before it is removed
 			continue
@@ -66,9 +73,18 @@ func (c *Capsule) workerSlots(now time.Time) (slots int, known bool) {
 		jobs := min(d.worker.Unsettled(), d.slots, unsettled) // the worker's count includes its process's other sessions
 		if running += jobs; d.pulls > 0 || now.Sub(d.askedAt) < askingFor {
 			slots += d.slots
+			overdue += d.overdue()
 		} else {
 			slots += jobs
 		}
+	}
+	if overdue > 0 {
+		// A worker need not report the end of such a handler. So the slots that it uses or asks for count in any case.
+		proven := unsettled
+		for _, p := range c.pulls {
+			proven += p.max - len(p.messages)
+		}
+		slots = max(slots-overdue, min(proven, slots))
 	}
 	if now.Sub(k.undeclaredAt) > demandTimeout && unsettled <= running {
 		k.undeclaredAt = time.Time{}

@@ -13,12 +13,15 @@ import (
 
 // slotSession is a worker's session that declares its slots, unless it has 0.
 type slotSession struct {
-	r      *rig
-	ctx    context.Context
-	end    func()
-	worker inflight.Worker
-	slots  int
+	r       *rig
+	ctx     context.Context
+	end     func()
+	worker  inflight.Worker
+	slots   int
+	overdue int
 }
+
+func (s *slotSession) Overdue() int { return s.overdue }
 
 func (r *rig) slotSession(slots int) *slotSession {
 	s := &slotSession{r: r, slots: slots}
@@ -27,7 +30,7 @@ func (r *rig) slotSession(slots int) *slotSession {
 }
 
 func (s *slotSession) pull(most int) []*broker.Message {
-	got, err := s.r.Pull(s.ctx, Request{Max: most, Wait: 10 * time.Millisecond, Worker: &s.worker, Session: s.ctx, Slots: s.slots})
+	got, err := s.r.Pull(s.ctx, Request{Max: most, Wait: 10 * time.Millisecond, Worker: &s.worker, Session: s.ctx, Slots: s.slots, Handlers: s})
 	if err != nil {
 		s.r.t.Error(err)
 	}
@@ -35,8 +38,10 @@ func (s *slotSession) pull(most int) []*broker.Message {
 }
 
 // wantSlotsDuringPull checks the slots while a pull of the session is being served, as a take sees them.
-func (s *slotSession) wantSlotsDuringPull(when string, most, want int) {
-	s.r.set("a", func(seat *fakeSeat) { seat.after = func() { s.r.wantSlots(when, "a", spare.Report{Slots: want}) } })
+func (s *slotSession) wantSlotsDuringPull(when string, most, want int, others spare.OtherQueues) {
+	s.r.set("a", func(seat *fakeSeat) {
+		seat.after = func() { s.r.wantSlots(when, "a", spare.Report{Slots: want, Others: others}) }
+	})
 	time.Sleep(poll)
 	s.pull(most)
 }
@@ -69,6 +74,18 @@ func TestTheSlotsFollowTheSessions(t *testing.T) {
 	})
 }
 
+func TestOverdueHandlersTakeSlotsAwayUnlessTheWorkerAsksForThem(t *testing.T) {
+	runWithRig(t, 10, []string{"a"}, func(r *rig) {
+		s := r.slotSession(8)
+		r.publish("a", 1)
+		s.pull(8)
+		s.overdue = 3
+		s.wantSlotsDuringPull("beside three overdue handlers", 2, 5)
+		s.wantSlotsDuringPull("if one of them has ended without a result", 5, 6)
+		s.wantSlotsDuringPull("if the worker asks for more than it has declared", 20, 8)
+	})
+}
+
 func TestAWorkerWithoutSlotsLeavesTheSizeUnknown(t *testing.T) {
 	runWithRig(t, 10, []string{"a"}, func(r *rig) {
 		r.publish("a", 1)
@@ -94,8 +111,8 @@ func TestAnotherQueuesSlotsAreNotFreeUnlessItWouldTakeAll(t *testing.T) {
 		r.publish("b", 1, 2)
 		s.pull(8)
 		r.publish("b", 3, 4, 5)
-		s.wantSlotsDuringPull("beside two jobs of another queue", 1, 6)
-		s.wantSlotsDuringPull("after one full take", 1, 5)
-		s.wantSlotsDuringPull("beside a backlog", 1, 8)
+		s.wantSlotsDuringPull("beside two jobs of another queue", 1, 6, spare.OtherQueues{Running: 2})
+		s.wantSlotsDuringPull("after one full take", 1, 5, spare.OtherQueues{Running: 3})
+		s.wantSlotsDuringPull("beside a backlog", 1, 8, spare.OtherQueues{Running: 4, Counted: 4})
 	})
 }
