@@ -195,7 +195,7 @@ func (a *Agent) start(ctx context.Context) error {
 // background.
 func (a *Agent) connect(ctx context.Context) (*broker.Client, error) {
 	cfg := a.node.Settings()
-	server, err := prepareStore(cfg.NATS, a.log)
+	server, err := prepareStore(cfg, a.log)
 	if err != nil {
 		return nil, err
 	}

@@ -24,25 +24,26 @@ type BackupSummary = backup.Summary
 //
 // If the error is nil, the backup holds everything that was accepted before the backup began. If CreateBackup cannot
 // verify this, it still finishes writing the backup, and returns the summary together with an error that says so.
+//
+// On the disk of an embedded store, CreateBackup fails before it takes the room that new jobs need.
 func CreateBackup(ctx context.Context, cfg *config.Config, dir string, progress func(line string)) (BackupSummary, error) {
 	var running serverDialer
+	connection := *cfg
 	if e := cfg.NATS.Embedded; e != nil && embedded.InUse(e.StoreDir) {
 		var err error
 		if running, err = reachRunningServer(*e); err != nil {
 			return BackupSummary{}, err
 		}
-		remote := *cfg
-		remote.NATS.Embedded = nil
-		cfg = &remote
+		connection.NATS.Embedded = nil
 	} else if e != nil && storeFolderOf(e).isEmpty() {
 		return BackupSummary{}, fmt.Errorf("there is no store in %s, so there is nothing to back up: check nats.embedded.store_dir; a relative path starts at the working folder", storeFolderOf(e))
 	}
-	client, err := connectOnce(ctx, cfg, hclog.NewNullLogger(), running)
+	client, err := connectOnce(ctx, &connection, hclog.NewNullLogger(), running)
 	if err != nil {
 		return BackupSummary{}, err
 	}
 	defer client.Close()
-	summary, err := backup.New(client.Wire(), client.Streams, cfg, progress).Create(ctx, dir)
+	summary, err := backup.New(client.Wire(), client.Streams, withStoreFolder(cfg), progress).Create(ctx, dir)
 	return summary, adviseOnPermissions(err, "--backup")
 }
 
@@ -79,7 +80,7 @@ func localAddress(listen string) string {
 //
 //   - The backup is incomplete or damaged.
 //   - An agent is running.
-//   - NATS is known to lack the space.
+//   - NATS, or the disk of an embedded server, is known to lack the space.
 //   - An existing stream holds jobs, and the replace argument is false.
 //
 // After any other error, call RestoreBackup again before starting agents.
@@ -104,7 +105,7 @@ func RestoreBackup(ctx context.Context, cfg *config.Config, dir string, replace 
 		return BackupSummary{}, err
 	}
 	defer client.Close()
-	summary, err := backup.New(client.Wire(), client.Streams, cfg, progress).Restore(ctx, verified, replace)
+	summary, err := backup.New(client.Wire(), client.Streams, withStoreFolder(cfg), progress).Restore(ctx, verified, replace)
 	return summary, adviseOnPermissions(err, "--restore")
 }
 

@@ -24,7 +24,7 @@ func connectOnce(ctx context.Context, cfg *config.Config, log hclog.Logger, runn
 			return nil, err
 		}
 	}
-	server, err := prepareStore(cfg.NATS, log)
+	server, err := prepareStore(cfg, log)
 	if err != nil {
 		return nil, err
 	}

@@ -36,13 +36,24 @@ func storeFolderOf(e *config.Embedded) storeFolder {
 	return storeFolder(filepath.Join(working, e.StoreDir))
 }
 
-// prepareStore returns n with the absolute path of its store, and logs whether the server will create that store. It
-// fails if another process uses the store. For an external server, it only returns n.
-func prepareStore(n config.NATS, log hclog.Logger) (config.NATS, error) {
+// withStoreFolder returns a copy of cfg in which an embedded server's store_dir is its storeFolder.
+func withStoreFolder(cfg *config.Config) *config.Config {
+	resolved := *cfg
+	if cfg.NATS.Embedded != nil {
+		e := *cfg.NATS.Embedded
+		e.StoreDir, resolved.NATS.Embedded = string(storeFolderOf(&e)), &e
+	}
+	return &resolved
+}
+
+// prepareStore returns the settings with which to connect to NATS. For an embedded server, it logs whether the server
+// will create its store, and fails if another process uses that store.
+func prepareStore(cfg *config.Config, log hclog.Logger) (config.NATS, error) {
+	n := withStoreFolder(cfg).NATS
 	if n.Embedded == nil {
 		return n, nil
 	}
-	store, e := storeFolderOf(n.Embedded), *n.Embedded
+	store := storeFolder(n.Embedded.StoreDir)
 	if err := store.checkUnused(); err != nil {
 		return n, fmt.Errorf("%w: %w", ErrBroker, err)
 	}
@@ -51,7 +62,6 @@ func prepareStore(n config.NATS, log hclog.Logger) (config.NATS, error) {
 	} else {
 		log.Info("opening the store", "store_dir", string(store))
 	}
-	e.StoreDir, n.Embedded = string(store), &e
 	return n, nil
 }
 

@@ -91,7 +91,7 @@ func (in *Installation) newCopier(ctx context.Context, f folder, s stream) (*cop
 	if c.file, err = f.create(s.name + rawSuffix); err != nil {
 		return nil, err
 	}
-	c.out = streamfile.NewWriter(c.file)
+	c.out = streamfile.NewWriter(in.sparingStore(f, c.file))
 	return c, nil
 }
 

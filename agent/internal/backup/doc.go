@@ -37,7 +37,9 @@
 //
 //   - If Create returns no error, every job that was accepted before the backup began either runs after the restore, or
 //     has ended. The backup also has the jobs that an ended job's handler had published.
-//   - A restore checks the limits of the account and the server before it deletes anything.
+//   - A backup on the disk of an embedded store fails before it takes the room that new jobs need.
+//   - A restore checks the limits of the account and the server, and the disk of an embedded server, before it deletes
+//     anything.
 //   - A backup without its checksum file is incomplete. A restore checks every file before it changes anything.
 //   - Both operations can be repeated after an interruption. A complete backup is never overwritten.
 //   - Memory use depends on the size of a journal's state and on the traffic during the backup, not on the size of the
@@ -52,6 +54,7 @@
 //     not report the free storage of its servers. A user without the rights to create and update streams cannot ask a
 //     single server either. An account without tiers does not report how many replicas other applications' reservations
 //     have.
+//   - The disk of an external server is not known, so a backup or a restore can fill it.
 //   - Events keep their times, because leaders use those to recognize repeated copies. So an event in the backup can
 //     expire before all of its subscribers have copied it. A restore warns if the backup is older than events.max_age.
 //   - A queue in memory skips only ten million sequences, because the server keeps a record of each.

@@ -142,7 +142,7 @@ func (r *reconciler) save(c *copier, messages streamfile.Entries) error {
 	s := savedStream{Name: c.name, Config: c.Config, LastSeq: c.position}
 	onSubject := map[string]int64{}
 	err := r.folder.write(c.name+streamSuffix, func(w io.Writer) error {
-		out := streamfile.NewWriter(w)
+		out := streamfile.NewWriter(c.in.sparingStore(r.folder, w))
 		err := messages(func(e streamfile.Entry) error {
 			if s.Messages++; s.Messages == 1 {
 				s.FirstSeq = e.Sequence

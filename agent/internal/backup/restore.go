@@ -36,7 +36,7 @@ const (
 // unchanged. Restore changes nothing in these cases:
 //
 //   - An agent is running.
-//   - NATS is known to refuse the streams.
+//   - NATS is known to refuse the streams, or they do not fit on the disk of an embedded server.
 //   - An existing stream holds jobs, and the replace argument is false.
 func (in *Installation) Restore(ctx context.Context, b *Verified, replace bool) (Summary, error) {
 	uploads, obsolete, err := in.prepare(ctx, b, replace)
@@ -76,10 +76,12 @@ func (in *Installation) prepare(ctx context.Context, b *Verified, replace bool) 
 		return nil, nil, err
 	}
 	interrupted := b.wasInterrupted(existing)
+	var keptSizes uint64
 	existing = slices.DeleteFunc(existing, func(s stream) bool {
 		stays := s.role != roleBucket && !slices.ContainsFunc(uploads, func(u *upload) bool { return u.Name == s.name })
 		if stays {
 			in.report("warning: %s is not restored, and stays as it is", s.name)
+			keptSizes += uint64(max(s.Config.MaxBytes, 0))
 		}
 		return stays
 	})
@@ -100,7 +102,10 @@ func (in *Installation) prepare(ctx context.Context, b *Verified, replace bool) 
 	if err := in.checkRights(ctx, uploads); err != nil {
 		return nil, nil, err
 	}
-	return uploads, obsolete, in.adaptSettings(ctx, b, uploads, existing)
+	if err := in.adaptSettings(ctx, b, uploads, existing); err != nil {
+		return nil, nil, in.blameShortDisk(err)
+	}
+	return uploads, obsolete, in.checkDisk(b, uploads, existing, keptSizes)
 }
 
 // planUploads decides which of the backup's streams are restored, in which format, and at which sequence each

@@ -45,7 +45,8 @@ exits with 1.
 
 DIR must be a new folder, an empty folder, or the folder of an interrupted backup. "fairlead
 permissions --backup" lists the NATS permissions that this command needs. For an embedded server, run
-the command on the agent's host, as the agent's user.`,
+the command on the agent's host, as the agent's user. If DIR is on the same disk as the store, the
+backup leaves 256 MiB free for jobs. If it cannot, it removes its files and exits with 73.`,
 		Example: `  fairlead backup create backups/monday --config fairlead.yaml`,
 		Args:    cobra.ExactArgs(1),
 	}
@@ -65,7 +66,7 @@ func (a *app) backupRestoreCommand() *cobra.Command {
 		Long: `Restore the backup in the folder DIR onto the configured NATS servers. Stop all agents first. If the
 streams already hold jobs, you must pass --replace. Replicas, sizes and windows come from the
 configuration. The command changes nothing if the backup is unfinished or damaged, or if the streams
-exceed a limit that NATS reports.
+exceed a limit that NATS reports, or the free disk of an embedded server.
 
 If a restore is interrupted, run it again before you start agents. "fairlead permissions --restore"
 lists the NATS permissions that this command needs.`,

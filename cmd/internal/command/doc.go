@@ -6,7 +6,8 @@
 // # Guarantees
 //
 //   - The exit code is 0 for success or a finished drain, 1 for a failure, 2 for a usage error, 69 if the agent or NATS
-//     is unreachable, and 78 for a bad configuration. "run -- COMMAND" exits with the code of its command.
+//     is unreachable, 73 if a backup would take the room that jobs need, and 78 for a bad configuration.
+//     "run -- COMMAND" exits with the code of its command.
 //   - Only data goes to stdout. Errors go to stderr and begin with "fairlead: ". With -o json, tables are printed as
 //     JSON.
 //   - Escape sequences are written only to a terminal, and never if NO_COLOR is set. Control characters in tenant names

@@ -14,13 +14,15 @@ import (
 	"github.com/fairlead/fairlead/client"
 	"github.com/fairlead/fairlead/config"
 	"github.com/fairlead/fairlead/internal/safetext"
+	"github.com/fairlead/fairlead/internal/shareddisk"
 )
 
-// These are the process's exit codes. 69 and 78 are EX_UNAVAILABLE and EX_CONFIG in sysexits.h.
+// These are the process's exit codes. 69, 73 and 78 are EX_UNAVAILABLE, EX_CANTCREAT and EX_CONFIG in sysexits.h.
 const (
 	exitFailure     = 1
 	exitUsage       = 2
 	exitUnavailable = 69
+	exitNoRoom      = 73
 	exitConfig      = 78
 )
 
@@ -59,6 +61,8 @@ func exitCode(err error) int {
 		return exitUnavailable
 	case errors.As(err, &apiErr) && apiErr.Code == api.CodeBroker:
 		return exitUnavailable
+	case errors.Is(err, shareddisk.ErrReserved):
+		return exitNoRoom
 	}
 	return exitFailure
 }

@@ -1,0 +1,29 @@
+// Package shareddisk is about a disk that holds both an embedded store and other files, such as backups.
+package shareddisk
+
+import (
+	"errors"
+
+	"golang.org/x/sys/unix"
+)
+
+// ErrReserved means that a file was not written, because the store on the same disk needs the remaining space.
+var ErrReserved = errors.New("the rest of the disk is needed for jobs")
+
+// poolTolerance is how much the free space of one pool may change between two measurements, in bytes.
+const poolTolerance = 4 << 20
+
+// Same reports whether a file in the folder a takes free space from the folder b. It returns false if either cannot be
+// measured.
+//
+// The volumes of a Btrfs, ZFS or APFS pool are different devices. They are recognized by their equal free space, so two
+// separate disks can count as one by coincidence.
+func Same(a, b string) bool {
+	var fileA, fileB unix.Stat_t
+	var diskA, diskB unix.Statfs_t
+	if errors.Join(unix.Stat(a, &fileA), unix.Stat(b, &fileB), unix.Statfs(a, &diskA), unix.Statfs(b, &diskB)) != nil {
+		return false
+	}
+	freeA, freeB := diskA.Bavail*uint64(diskA.Bsize), diskB.Bavail*uint64(diskB.Bsize)
+	return fileA.Dev == fileB.Dev || diskA.Type == diskB.Type && max(freeA, freeB)-min(freeA, freeB) <= poolTolerance
+}
