@@ -98,7 +98,7 @@ func New(cfg *config.Config, o Options) *Agent {
 	})
 	a.publisher = node.NewPublisher(n, a.metrics, o.Tracer)
 	a.reconciler = provision.New(n, provision.Options{
-		NoSetup: o.NoSetup, Fail: func(err error) { a.fail(fmt.Errorf("%w: %w", ErrBroker, err)) }, Failed: a.fatal.Done(),
+		NoSetup: o.NoSetup, Fail: a.failWithBroker, Failed: a.fatal.Done(),
 	})
 	a.scheduler = cron.New(n, a.publisher, a.metrics)
 	a.emitter = events.New(n)
@@ -185,7 +185,7 @@ func (a *Agent) connect(ctx context.Context) (*broker.Client, error) {
 	largest := slices.MaxFunc(cfg.Queues, func(a, b config.Queue) int { return cmp.Compare(a.Limits.MaxPayload, b.Limits.MaxPayload) })
 	client, err := broker.Connect(ctx, broker.Options{
 		NATS: cfg.NATS, Bucket: cfg.Coordination.Bucket, Agent: cfg.Agent.ID, Logger: a.log, Counters: &a.node.Counters,
-		MaxPayload: largest.Limits.MaxPayload, Queues: cfg.Queues, InProcess: a.o.InProcess,
+		MaxPayload: largest.Limits.MaxPayload, Queues: cfg.Queues, InProcess: a.o.InProcess, OnStuck: a.failWithBroker,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrBroker, err)
@@ -217,8 +217,12 @@ func (a *Agent) startLeaderDuties(queues []config.Queue) {
 	}
 }
 
+// failWithBroker records a fatal error that NATS has caused.
+func (a *Agent) failWithBroker(err error) { a.fail(fmt.Errorf("%w: %w", ErrBroker, err)) }
+
 // Done returns a channel that is closed after a fatal error, for example when another live agent has this agent's id.
-// [Agent.Err] then returns the error, and the caller must stop the agent.
+// [Agent.Err] then returns the error, and the caller must stop the agent. If the embedded NATS server is stuck, only
+// the exit of the process frees its store.
 func (a *Agent) Done() <-chan struct{} { return a.fatal.Done() }
 
 // Err returns the fatal error that closed [Agent.Done], or nil if there was none.

@@ -77,6 +77,29 @@ func TestWorkResumesAfterAnotherProgramHasFilledTheDisk(t *testing.T) {
 	wantRecovery(a, jobs)
 }
 
+// A refused publish makes the leader halve the history. The tombstones of that purge need more than the rest of their
+// file's last page, so NATS could write only a part of them.
+func TestAFullDiskGetsNoPurge(t *testing.T) {
+	harness.Slow(t)
+	harness.Parallel(t)
+	d := newSmallDisk(t)
+	a := harness.StartAgent(t, d.settings)
+	app := a.App("q")
+	for range 300 { // one at a time, so that each has its own messages in the history
+		a.Batch("q", harness.BatchJobs(1, "finished", harness.BatchJob{})...)
+		app.Take(1, 1)
+	}
+	free := d.fill()
+	harness.Eventually(t, "the agent has measured the disk", harness.Timeout, func() bool { return a.HasWarning("0 MiB free") })
+	_, refusal := a.TryPublish("q", "refused")
+	harness.Equal(t, "the reason of a refusal", refusal.Reason, "store_full")
+	harness.Eventually(t, "the purge is withheld", harness.Timeout, func() bool {
+		return strings.Contains(a.Stderr.String(), "too full to record which messages are deleted")
+	})
+	free()
+	wantRecovery(a, nil)
+}
+
 func TestAnAgentThatStartsOnAFullDiskWaitsForRoom(t *testing.T) {
 	harness.Slow(t)
 	harness.Parallel(t)

@@ -2,6 +2,7 @@ package embedded
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"net"
 	"sync"
@@ -16,7 +17,7 @@ var errNotRunning = errors.New("the embedded NATS server is not running")
 // server to read it while nats.go holds its lock, so the client and the server could never work at the same time.
 func (s *Server) InProcessConn() (net.Conn, error) {
 	ns := s.running.Load()
-	if ns == nil {
+	if ns == nil || s.stuck.Err() != nil {
 		return nil, cmp.Or(s.Failure(), errNotRunning)
 	}
 	conn, err := ns.InProcessConn()
@@ -25,7 +26,12 @@ func (s *Server) InProcessConn() (net.Conn, error) {
 	}
 	c := &bufferedConn{Conn: conn}
 	c.changed.L = &c.mu
-	go c.writeLoop()
+	// A stuck server may never read again, and nats.go would then hold its lock in a blocked write.
+	forget := context.AfterFunc(s.stuck, func() { c.Close() })
+	go func() {
+		defer forget()
+		c.writeLoop()
+	}()
 	return c, nil
 }
 

@@ -3,6 +3,7 @@ package embedded
 import (
 	"errors"
 	"fmt"
+	"math"
 	"os"
 	"path/filepath"
 	"time"
@@ -15,6 +16,11 @@ const (
 	// probeFile is written and removed again, to find out whether the disk takes writes after a failure.
 	probeFile  = "fairlead.probe"
 	probeBytes = 1 << 20
+
+	// tombstoneBytes is the size of the record with which nats-server marks a message as deleted.
+	tombstoneBytes = 30
+	// purgeMargin is the space that a purge leaves for the stream's index, and for the file system's own records.
+	purgeMargin = 256 << 10
 
 	// The disk is measured so often that a writer of fastestWrites bytes a second cannot pass the level for jobs unseen.
 	fastestWrites      = 1 << 30
@@ -74,6 +80,20 @@ func (s *Server) Shortage() (warning string, refuseJobs bool) {
 	return "", false
 }
 
+// Purgeable measures the disk, and returns how many messages a purge has room to remove, or math.MaxUint64 for any
+// number. A purge first takes space, because the server writes a tombstone for each message that shares its file with
+// one that stays.
+//
+// There is no limit from startLevel on, which holds the tombstones of the largest file. The server's own writes end
+// well above that level, so a disk that it has filled itself can always be emptied.
+func (s *Server) Purgeable() uint64 {
+	d := s.measure(s.dir)
+	if d.free >= d.startLevel() {
+		return math.MaxUint64
+	}
+	return (d.free - min(d.free, purgeMargin)) / tombstoneBytes
+}
+
 // limitWrites measures the disk. While it is too full for new jobs, the account gets a limit that ends at the level for
 // writes. NATS then refuses a message that the disk has no room for, as in any full store, instead of failing.
 //
@@ -81,14 +101,16 @@ func (s *Server) Shortage() (warning string, refuseJobs bool) {
 func (s *Server) limitWrites(ns *server.Server) {
 	d := s.measure(s.dir)
 	s.space.Store(&d)
-	var limits map[string]server.JetStreamAccountLimits
-	account := ns.GlobalAccount()
-	if d.free < d.jobLevel() {
-		usage := account.JetStreamUsage()
-		usage.Limits.MaxStore = max(int64(usage.Store+d.free)-int64(d.writeLevel()), 1)
-		limits = map[string]server.JetStreamAccountLimits{"": usage.Limits}
-	}
-	_ = account.UpdateJetStreamLimits(limits) // it fails only if JetStream has stopped, which causes a restart
+	s.await("update its limits", maxChecks, func() {
+		var limits map[string]server.JetStreamAccountLimits
+		account := ns.GlobalAccount()
+		if d.free < d.jobLevel() {
+			usage := account.JetStreamUsage()
+			usage.Limits.MaxStore = max(int64(usage.Store+d.free)-int64(d.writeLevel()), 1)
+			limits = map[string]server.JetStreamAccountLimits{"": usage.Limits}
+		}
+		_ = account.UpdateJetStreamLimits(limits) // it fails only if JetStream has stopped, which causes a restart
+	})
 }
 
 // checkRoomToStart returns an error if the disk is too full for the server to start.

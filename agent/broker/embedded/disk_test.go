@@ -12,6 +12,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/fairlead/fairlead/agent/broker/wire"
 	"github.com/fairlead/fairlead/config"
 	"github.com/fairlead/fairlead/internal/bubble"
 	"github.com/fairlead/fairlead/internal/expect"
@@ -79,6 +80,44 @@ func TestTheLevelsOfOtherDisks(t *testing.T) {
 		d := diskSpace{total: total * mib}
 		expect.Equal(t, "the levels in MiB", [4]uint64{d.startLevel() / mib, d.writeLevel() / mib, d.jobLevel() / mib, d.warnLevel() / mib}, want)
 	}
+}
+
+func TestAPurgeNeedsRoomForItsTombstones(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		var free atomic.Uint64
+		free.Store(2048 * mib)
+		s := startOnFakeDisk(t, &free)
+		js := createStream(t, s)
+		for range 100 {
+			if _, err := js.Publish(t.Context(), "S", nil); err != nil {
+				t.Fatal(err)
+			}
+		}
+		w, err := wire.New(js.Conn(), nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer w.Close()
+		w.Purgeable = s.Purgeable
+		const roomForTen = purgeMargin + 10*tombstoneBytes
+		for _, row := range []struct {
+			free, before, keep, purged uint64
+		}{
+			{0, 2, 0, 0}, {purgeMargin, 2, 0, 0}, {roomForTen, 12, 0, 0}, {roomForTen, 11, 0, 10}, {roomForTen, 21, 0, 10},
+			{roomForTen, 0, 0, 0}, {roomForTen, 0, 50, 0}, {mib, 0, 50, 30}, {16 * mib, 0, 0, 50},
+		} {
+			free.Store(row.free) // no time passes, so the supervisor has not seen it
+			var purged uint64
+			if row.keep > 0 {
+				purged, err = w.KeepNewest(t.Context(), "S", "S", int64(row.keep))
+			} else {
+				purged, err = w.Purge(t.Context(), "S", row.before, "")
+			}
+			if purged != row.purged || errors.Is(err, wire.ErrStoreFull) != (row.purged == 0) {
+				t.Errorf("want %+v, but %d were purged, with the error %v", row, purged, err)
+			}
+		}
+	})
 }
 
 func TestTheServerWaitsForRoomToStart(t *testing.T) {

@@ -13,10 +13,12 @@
 //     process ends.
 //   - The bytes written to a connection reach the server in order. A write blocks while it would grow a non-empty
 //     buffer beyond 4 MiB.
-//   - [Server.Stop] waits until the server has stopped, and can be called twice.
+//   - [Server.Stop] waits until the server has stopped or is stuck, and can be called twice.
 //   - The streams' sizes may add up to more than the disk has. The server measures the free space instead, and refuses
 //     messages before they fill the disk. [Server.Shortage] tells the agent to refuse new jobs earlier.
 //   - After a failed write, the server restarts within a minute of the disk working again. Its clients reconnect.
+//   - [Server.OnStuck] reports a deadlock within half a minute, unless other streams keep the server busy all the time.
+//     A server that is working, however slowly, has ten minutes to answer, and any time to start.
 //
 // # Non-guarantees
 //

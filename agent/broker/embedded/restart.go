@@ -24,8 +24,11 @@ func stopsWrites(line string) bool {
 		strings.Contains(line, "Error recreating stream") && strings.Contains(line, "no space left")
 }
 
-// Failure returns why the server is stopped or cannot write to its disk, or nil if it works. It does not block.
+// Failure returns why the server is stopped, is stuck or cannot write to its disk, or nil if it works. It does not block.
 func (s *Server) Failure() error {
+	if err := context.Cause(s.stuck); err != nil {
+		return err
+	}
 	if err := s.failure.Load(); err != nil {
 		return *err
 	}
@@ -58,6 +61,9 @@ func (s *Server) supervise(ctx context.Context, ns *server.Server) {
 			s.log.Warn("stopping the embedded NATS server, to restart it once its disk works", "error", s.Failure())
 			s.shutDown(ns)
 			ns = nil
+		}
+		if ctx.Err() != nil {
+			return // the server may have got stuck while it stopped, and would share its store with the next one
 		}
 		if ns != nil {
 			s.limitWrites(ns)

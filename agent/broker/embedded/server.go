@@ -39,6 +39,7 @@ type Server struct {
 
 	*callbacks
 	supervising sync.WaitGroup
+	stuck       context.Context // ends when the watchdog gives up; see OnStuck
 
 	running atomic.Pointer[server.Server] // nil while the server waits for its disk
 	space   atomic.Pointer[diskSpace]     // the latest measurement
@@ -57,8 +58,10 @@ func Start(cfg config.Embedded, maxPayload int64, log hclog.Logger) (*Server, er
 
 // callbacks holds a Server's functions behind a pointer, which keeps that type comparable.
 type callbacks struct {
-	measure func(dir string) diskSpace
-	cancel  context.CancelFunc
+	measure      func(dir string) diskSpace
+	stacks       func() []string // see serverStacks
+	cancel       context.CancelFunc
+	declareStuck context.CancelCauseFunc
 }
 
 // startMeasuring is like Start, with the function that measures the disk.
@@ -67,7 +70,8 @@ func startMeasuring(cfg config.Embedded, maxPayload int64, log hclog.Logger, mea
 	if err != nil {
 		return nil, err
 	}
-	s := &Server{dir: cfg.StoreDir, opts: opts, log: log, callbacks: &callbacks{measure: measure}}
+	s := &Server{dir: cfg.StoreDir, opts: opts, log: log, callbacks: &callbacks{measure: measure, stacks: serverStacks}}
+	s.stuck, s.declareStuck = context.WithCancelCause(context.Background())
 	if s.lock, err = lockStore(cfg.StoreDir); err != nil {
 		return nil, err
 	}
@@ -75,12 +79,13 @@ func startMeasuring(cfg config.Embedded, maxPayload int64, log hclog.Logger, mea
 	if full := s.checkRoomToStart(); full != nil {
 		s.failure.Store(&full)
 	} else if ns, err = s.launch(); err != nil {
-		s.lock.Close()
+		s.unlockStore()
 		return nil, err
 	}
-	ctx, cancel := context.WithCancel(context.Background())
+	ctx, cancel := context.WithCancel(s.stuck)
 	s.cancel = cancel
 	s.supervising.Go(func() { s.supervise(ctx, ns) })
+	s.supervising.Go(func() { s.probe(ctx) })
 	return s, nil
 }
 
@@ -128,7 +133,10 @@ func (s *Server) launch() (*server.Server, error) {
 		return nil, fmt.Errorf("the embedded NATS server cannot start: %w", err)
 	}
 	ns.SetLoggerV2(serverLog{s.log, s.noteLogLine}, false, false, false)
-	ns.Start()
+	s.await("start", noLimit, ns.Start)
+	if err := context.Cause(s.stuck); err != nil {
+		return nil, err
+	}
 	if !ns.ReadyForConnections(30 * time.Second) {
 		s.shutDown(ns)
 		return nil, errors.New("the embedded NATS server did not start within 30s: check the log for the reason, such as a damaged store")
@@ -141,12 +149,14 @@ func (s *Server) launch() (*server.Server, error) {
 	return ns, nil
 }
 
-// shutDown stops ns, unless it is nil, and waits for it.
+// shutDown stops ns, unless it is nil, and waits until it has stopped or is stuck.
 func (s *Server) shutDown(ns *server.Server) {
 	if ns != nil {
 		s.running.Store(nil)
-		ns.Shutdown()
-		ns.WaitForShutdown()
+		s.await("stop", maxChecks, func() {
+			ns.Shutdown()
+			ns.WaitForShutdown()
+		})
 	}
 }
 
@@ -159,11 +169,18 @@ func (s *Server) URL() string {
 	return ns.ClientURL()
 }
 
-// Stop shuts the server down and waits for it. It can be called twice.
+// Stop shuts the server down, and waits until it has stopped or is stuck. It can be called twice.
 func (s *Server) Stop() {
 	s.cancel()
 	s.supervising.Wait()
-	s.lock.Close()
+	s.unlockStore()
+}
+
+// unlockStore releases the store, unless the server is stuck, because parts of a stuck server may still write to it.
+func (s *Server) unlockStore() {
+	if s.stuck.Err() == nil {
+		s.lock.Close()
+	}
 }
 
 // lockStore creates the store folder, takes an advisory lock in it, and returns the locked file. The kernel releases

@@ -102,29 +102,3 @@ func scan(ctx context.Context, consumer jetstream.Consumer, limit int, f func(*S
 	}
 	return nil
 }
-
-// Purge removes the messages of a stream that come before the given sequence, or all messages if that sequence is 0. A
-// non-empty filter restricts the purge to matching subjects. It returns how many messages it removed.
-func (w *Wire) Purge(ctx context.Context, stream string, before uint64, filter string) (purged uint64, err error) {
-	var r struct {
-		Purged uint64 `json:"purged"`
-	}
-	err = w.API(ctx, AnswerWait, "STREAM.PURGE."+stream, struct {
-		Seq    uint64 `json:"seq,omitempty"`
-		Filter string `json:"filter,omitempty"`
-	}{before, filter}, &r)
-	return r.Purged, err
-}
-
-// KeepNewest removes the oldest messages that match the filter, so that only the given number of them remain. That
-// number must be at least 1. KeepNewest needs one request, and returns how many messages it removed.
-func (w *Wire) KeepNewest(ctx context.Context, stream, filter string, keep int64) (purged uint64, err error) {
-	var r struct {
-		Purged uint64 `json:"purged"`
-	}
-	err = w.API(ctx, AnswerWait, "STREAM.PURGE."+stream, struct {
-		Filter string `json:"filter"`
-		Keep   int64  `json:"keep"`
-	}{filter, keep}, &r)
-	return r.Purged, err
-}

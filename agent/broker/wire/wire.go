@@ -43,6 +43,9 @@ type Wire struct {
 	JS JetStream
 	// Writes sends the publishes that JetStream confirms. Up to 4,096 are in flight.
 	Writes *Requester
+	// Purgeable returns how many messages one purge may remove now, or math.MaxUint64 for any number. Set it before the
+	// first purge, or leave it nil if the server's disk cannot be measured.
+	Purgeable func() uint64
 
 	deleteSlots   chan struct{} // a semaphore for the deletes in flight
 	overwriteSlot chan struct{} // a semaphore that allows one overwrite at a time

@@ -40,6 +40,8 @@ type Settings struct {
 	ID string
 	// NATS lists the servers' URLs, separated by commas. If it is empty, the agent runs an embedded server.
 	NATS string
+	// Embedded holds further settings of an embedded server, such as "sync_interval: always".
+	Embedded string
 	// YAML is the rest of the configuration file, such as queues and capsules.
 	YAML string
 	// Dir is the folder of an earlier agent to reuse. If it is empty, the agent gets a new folder.
@@ -68,7 +70,7 @@ func Launch(t *testing.T, s Settings) *Agent {
 	if s.Dir == "" {
 		s.Dir = TempDir(t)
 	}
-	broker := "embedded: {store_dir: " + filepath.Join(s.Dir, "jetstream") + "}"
+	broker := "embedded: {store_dir: " + filepath.Join(s.Dir, "jetstream") + ", " + s.Embedded + "}"
 	if s.NATS != "" {
 		broker = "url: [" + strings.ReplaceAll(s.NATS, ",", ", ") + "]"
 	}

@@ -12,8 +12,8 @@ import (
 
 // Main sets these paths before any test runs.
 var (
-	Fairlead   string // Fairlead is the binary under test.
-	NATSBinary string // NATSBinary is the nats-server of go.mod.
+	Fairlead   string // Fairlead is the binary under test: FAIRLEAD_BINARY, or else a build of the source.
+	NATSBinary string // NATSBinary is NATS_SERVER_BINARY, or else the nats-server of go.mod.
 )
 
 // Main builds the agent and the NATS server, runs the tests of a suite, and returns the exit code. Each suite's TestMain calls it.
@@ -41,5 +41,19 @@ func buildBinaries(dir string) error {
 	}
 	defer release()
 	Fairlead, NATSBinary = filepath.Join(dir, "fairlead"), filepath.Join(dir, "nats-server")
-	return errors.Join(testbinary.Build(testbinary.Fairlead, Fairlead), testbinary.Build(testbinary.NATSServer, NATSBinary))
+	return errors.Join(provide(Fairlead, "FAIRLEAD_BINARY", testbinary.Fairlead), provide(NATSBinary, "NATS_SERVER_BINARY", testbinary.NATSServer))
+}
+
+// provide makes file a copy of the program that the environment variable names, such as a released binary. Without the
+// variable, it builds the package pkg.
+func provide(file, variable, pkg string) error {
+	named := os.Getenv(variable)
+	if named == "" {
+		return testbinary.Build(pkg, file)
+	}
+	program, err := os.ReadFile(named)
+	if err != nil {
+		return fmt.Errorf("%s must be the absolute path of a program: %w", variable, err)
+	}
+	return os.WriteFile(file, program, 0o755)
 }
