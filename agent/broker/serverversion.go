@@ -2,8 +2,8 @@ package broker
 
 import (
 	"fmt"
-	"slices"
-	"strings"
+
+	"github.com/fairlead/fairlead/agent/broker/internal/natsversion"
 )
 
 // OldestServer is the oldest version of nats-server that Fairlead is tested with. docs/deploy.md states it too.
@@ -13,7 +13,7 @@ const OldestServer = "2.14.10"
 // enough, or if there is no connection. The agent keeps working with an old server, as far as that server allows.
 func (c *Client) OldServer() string {
 	version := c.wire.NC.ConnectedServerVersion()
-	if !isOlderVersion(version, OldestServer) {
+	if !natsversion.IsOlder(version, OldestServer) {
 		return ""
 	}
 	return fmt.Sprintf("the NATS server has version %s, but Fairlead needs %s or later. Queues may not work until you upgrade the server", version, OldestServer)
@@ -21,13 +21,4 @@ func (c *Client) OldServer() string {
 
 // syncsDirectories reports whether a server of this version syncs the directories that it makes for an atomic batch.
 // An unknown version counts as a new one.
-func syncsDirectories(version string) bool { return !isOlderVersion(version, "2.15.4") }
-
-// isOlderVersion reports whether the first version is older than the second. It compares the three numbers of a version
-// such as 2.14.10, and ignores any suffix. It returns false if the first version does not have that form.
-func isOlderVersion(version, than string) bool {
-	var a, b [3]int
-	_, err := fmt.Sscanf(strings.TrimPrefix(version, "v"), "%d.%d.%d", &a[0], &a[1], &a[2])
-	_, _ = fmt.Sscanf(than, "%d.%d.%d", &b[0], &b[1], &b[2])
-	return err == nil && slices.Compare(a[:], b[:]) < 0
-}
+func syncsDirectories(version string) bool { return !natsversion.IsOlder(version, "2.15.4") }

@@ -7,26 +7,35 @@ import (
 
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/fairlead/fairlead/agent/broker/internal/natsversion"
 	"github.com/fairlead/fairlead/agent/broker/wire"
 )
 
 // account holds the NATS account's JetStream limits and current usage.
-type account struct{ jetstream.AccountInfo }
+type account struct {
+	jetstream.AccountInfo
+	version string // of the connected server
+}
 
 func (s *Streams) fetchAccount(ctx context.Context) (a account, err error) {
 	err = s.wire.API(ctx, wire.AnswerWait, "INFO", struct{}{}, &a.AccountInfo)
+	a.version = s.wire.NC.ConnectedServerVersion()
 	return a, err
 }
 
 // release subtracts the given stream from the account's usage, as if the stream had been deleted. It subtracts the
-// reserved bytes once and the used bytes once for each replica, because that is how NATS counts them.
+// used bytes once for each replica, and the reserved bytes as often as the server's version has counted them.
 func (a *account) release(old Replaced) {
 	left := a.allowanceFor(old.StreamConfig)
 	reserved, used := &left.ReservedStore, &left.Store
 	if old.Storage == jetstream.MemoryStorage {
 		reserved, used = &left.ReservedMemory, &left.Memory
 	}
-	*reserved -= min(*reserved, uint64(max(old.MaxBytes, 0)))
+	size := max(old.MaxBytes, 0)
+	if natsversion.ReportsEachReplica(a.version) {
+		size *= left.copies
+	}
+	*reserved -= min(*reserved, uint64(size))
 	*used -= min(*used, old.Bytes*uint64(max(old.Replicas, 1)))
 	left.Streams--
 	switch {
