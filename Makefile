@@ -2,13 +2,17 @@
 .DEFAULT_GOAL := help
 GOLANGCI := github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0
 
-.PHONY: help build run demo docs test long short race fuzz mutants faults torture check lint bench bench-cloud peers scale year sizing deploy cluster host release site ci clean
+.PHONY: help build released run demo docs test long short race fuzz mutants faults torture check lint bench bench-cloud peers scale year sizing deploy cluster host release site ci clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## /{printf "  %-11s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 build: ## build bin/fairlead
 	go build -trimpath -o bin/fairlead ./cmd/fairlead
+
+released: ## build fairlead and nats-server with the dependencies of a release, into bin/released
+	deploy/release/build -o bin/released/fairlead ./cmd/fairlead
+	deploy/release/build -o bin/released/nats-server github.com/nats-io/nats-server/v2
 
 run: ## start an agent with an embedded server
 	go run ./cmd/agent run --dev
@@ -54,12 +58,13 @@ check: ## random operations, judged by the promises: SEED=first SEEDS=n RELEASE=
 lint: ## golangci-lint, built from source the first time
 	go run $(GOLANGCI) run --allow-parallel-runners ./...
 
-bench: ## throughput and latency, side by side
-	go run ./cmd/agent bench
+FAIRLEAD := $(or $(FAIRLEAD_BINARY),go run ./cmd/agent)
+bench: ## throughput and latency, side by side: FAIRLEAD_BINARY=file
+	$(FAIRLEAD) bench
 
 CLOUD_CASES := ^Ping|^Publish/.*(batch=1000|serial)|^Deliver/.*((leader|other)(/history)?|burst)$$
 bench-cloud: ## speed with 2 ms syncs, 0.5 ms round trips, and one or three replicas, as a table: ROUNDS=n BASELINE=binary SAMPLES=n CASES=regexp
-	@go run ./cmd/agent bench --sync-time 2ms --rtt 0.5ms --messages 10000 --samples '$(or $(SAMPLES),50)' --rounds '$(or $(ROUNDS),1)' \
+	@$(FAIRLEAD) bench --sync-time 2ms --rtt 0.5ms --messages 10000 --samples '$(or $(SAMPLES),50)' --rounds '$(or $(ROUNDS),1)' \
 		--run '$(or $(value CASES),$(CLOUD_CASES))' $(if $(BASELINE),--baseline '$(BASELINE)') -o table
 
 peers: ## speed beside BullMQ and Celery on Redis, as a table: JOBS=n ROUNDS=n BASELINE=binary ONLY=node|python

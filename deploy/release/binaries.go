@@ -13,15 +13,16 @@ import (
 	"time"
 )
 
-// release holds the state that the build steps share. version, revision and time are set when the binaries are built.
+// release holds the state that the build steps share. The last four fields are set when the binaries are built.
 type release struct {
 	source    string // a clone of the commit
 	dist      string // the output folder
 	platforms []platform
 
-	version  string    // a semantic version without v
-	revision string    // the commit
-	time     time.Time // the commit time, used for all timestamps
+	version   string    // a semantic version without v
+	revision  string    // the commit
+	time      time.Time // the commit time, used for all timestamps
+	toolchain string    // the version of Go that has built the binaries, such as go1.27.5
 }
 
 type platform struct{ os, arch string }
@@ -59,9 +60,8 @@ func clone(to string) error {
 // buildBinaries builds a static binary for each platform, and packs each into a tar.gz archive.
 func (r *release) buildBinaries() error {
 	for _, p := range r.platforms {
-		env := []string{"GOOS=" + p.os, "GOARCH=" + p.arch, "CGO_ENABLED=0", "GOFLAGS=", "GOWORK=off"}
-		// The image has no time zones of its own, and schedules need them.
-		err := runCommand(r.source, env, "go", "build", "-buildvcs=true", "-trimpath", "-tags=timetzdata", "-ldflags=-s -w", "-o", r.binary(p), "./cmd/fairlead")
+		env := []string{"GOOS=" + p.os, "GOARCH=" + p.arch}
+		err := runCommand(r.source, env, "deploy/release/build", "-buildvcs=true", "-ldflags=-s -w", "-o", r.binary(p), "./cmd/fairlead")
 		if err != nil {
 			return err
 		}
@@ -79,12 +79,13 @@ func (r *release) buildBinaries() error {
 	return nil
 }
 
-// readBuildInfo sets r.version, r.revision and r.time from the build information in a binary.
+// readBuildInfo sets r.version, r.revision, r.time and r.toolchain from the build information in a binary.
 func (r *release) readBuildInfo(binary string) error {
 	info, err := buildinfo.ReadFile(binary)
 	if err != nil {
 		return err
 	}
+	r.toolchain = info.GoVersion
 	r.version = strings.TrimPrefix(info.Main.Version, "v")
 	if strings.HasPrefix(r.version, "0.0.0-") { // the repository has no tag at all
 		if r.version, err = r.declaredVersion(); err != nil {

@@ -13,5 +13,6 @@
 //   - The artifacts contain only committed files, because the build uses a clone of the commit.
 //   - The version comes from the tag (v0.1.0 gives 0.1.0). Between tags it names the commit, as the go command does. In
 //     a repository without tags it is the version that the source declares.
+//   - The binaries have the dependencies of release.mod. The go command downloads the version of Go that it names.
 //   - The same commit gives the same bytes, with the same versions of Go, npm, Python and RubyGems.
 package main

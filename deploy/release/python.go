@@ -6,13 +6,13 @@ import (
 )
 
 // wheelTags maps each platform to the platform tags of its wheel. A Linux binary is static, so it runs with any C
-// library. Go 1.26 needs macOS 12. manylinux2014 is the older name of manylinux_2_17, and both are listed because pip's
+// library. Go 1.27 needs macOS 13. manylinux2014 is the older name of manylinux_2_17, and both are listed because pip's
 // --platform option treats them as different.
 var wheelTags = map[platform]string{
 	{"linux", "amd64"}:  "manylinux_2_17_x86_64.manylinux2014_x86_64.musllinux_1_1_x86_64",
 	{"linux", "arm64"}:  "manylinux_2_17_aarch64.manylinux2014_aarch64.musllinux_1_1_aarch64",
-	{"darwin", "amd64"}: "macosx_12_0_x86_64",
-	{"darwin", "arm64"}: "macosx_12_0_arm64",
+	{"darwin", "amd64"}: "macosx_13_0_x86_64",
+	{"darwin", "arm64"}: "macosx_13_0_arm64",
 }
 
 // python builds the client's wheel and sdist, and a wheel of fairlead-bin for each platform.

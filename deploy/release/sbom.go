@@ -2,6 +2,7 @@ package main
 
 import (
 	"io"
+	"os"
 
 	cdx "github.com/CycloneDX/cyclonedx-go"
 	"github.com/CycloneDX/cyclonedx-gomod/pkg/generate/bin"
@@ -12,6 +13,10 @@ import (
 // sbom writes a CycloneDX software bill of materials, which lists the modules in the first platform's binary and their
 // licences.
 func (r *release) sbom() error {
+	// The generator runs the go command to find the licences, and an older Go refuses the modules of release.mod.
+	if err := os.Setenv("GOTOOLCHAIN", r.toolchain); err != nil {
+		return err
+	}
 	quiet := zerolog.Nop()
 	generator, err := bin.NewGenerator(r.binary(r.platforms[0]), bin.WithIncludeStdlib(true), bin.WithLogger(quiet), bin.WithLicenseDetector(local.NewDetector(quiet)))
 	if err != nil {

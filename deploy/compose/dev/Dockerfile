@@ -1,11 +1,11 @@
 # The development image. make release builds the production image, without Docker.
-FROM golang:1.26-alpine AS build
+FROM golang:1.27-alpine AS build
 ENV CGO_ENABLED=0 GOTOOLCHAIN=auto
 WORKDIR /src
-COPY go.mod go.sum ./
-RUN go mod download
+COPY go.mod release.mod release.sum ./
+RUN go mod download -modfile=release.mod
 COPY . .
-RUN go build -buildvcs=false -tags=timetzdata -o /out/fairlead ./cmd/fairlead
+RUN go build -modfile=release.mod -buildvcs=false -tags=timetzdata -o /out/fairlead ./cmd/fairlead
 
 FROM alpine:3
 # New volumes take their owner from these folders.

@@ -1,0 +1,36 @@
+package release
+
+import (
+	"debug/buildinfo"
+	"os/exec"
+	"path/filepath"
+	"runtime/debug"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// The image and all packages contain the binary of this archive.
+func TestTheEmbeddedServerOfTheRelease(t *testing.T) {
+	dir := t.TempDir()
+	mustRun(t, "", "tar", "-C", dir, "-xzf", built(t, "fairlead_*_linux_*.tar.gz"), "fairlead")
+	binary := filepath.Join(dir, "fairlead")
+	info, err := buildinfo.ReadFile(binary)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !slices.ContainsFunc(info.Deps, func(m *debug.Module) bool {
+		return m.Path == "github.com/nats-io/nats-server/v2" && m.Version == "v2.15.4"
+	}) {
+		t.Fatalf("the binary does not embed nats-server 2.15.4:\n%s", info)
+	}
+
+	tests := []string{"TestReleasedAndSourceBuildsShareAStore", "TestReleasedBuildKeepsDelayedJobsDeletedThroughAKill", "TestAFullDiskGetsNoPurge"}
+	recovery := exec.CommandContext(t.Context(), "go", "test", "-count=1", "-v", "-run", "^("+strings.Join(tests, "|")+")$", "./integration/recovery")
+	recovery.Dir = repository
+	recovery.Env = append(recovery.Environ(), "FAIRLEAD_BINARY="+binary, "LONG_TESTS=1")
+	out, err := recovery.CombinedOutput()
+	if err != nil || strings.Count(string(out), "--- PASS: ") != len(tests) {
+		t.Fatalf("the recovery tests on the released binary: %v\n%s", err, out)
+	}
+}
