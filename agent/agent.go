@@ -185,7 +185,7 @@ func (a *Agent) connect(ctx context.Context) (*broker.Client, error) {
 	largest := slices.MaxFunc(cfg.Queues, func(a, b config.Queue) int { return cmp.Compare(a.Limits.MaxPayload, b.Limits.MaxPayload) })
 	client, err := broker.Connect(ctx, broker.Options{
 		NATS: cfg.NATS, Bucket: cfg.Coordination.Bucket, Agent: cfg.Agent.ID, Logger: a.log, Counters: &a.node.Counters,
-		MaxPayload: largest.Limits.MaxPayload, Queues: cfg.Queues, InProcess: a.o.InProcess, OnStuck: a.failWithBroker,
+		MaxPayload: largest.Limits.MaxPayload, Queues: cfg.Queues, InProcess: a.o.InProcess,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrBroker, err)
@@ -194,6 +194,7 @@ func (a *Agent) connect(ctx context.Context) (*broker.Client, error) {
 	// In development, there may be no configuration file with which to run "fairlead setup".
 	client.Streams.RecreateAll = a.o.CreateQueues
 	client.Streams.ExpectEvents(cfg)
+	client.OnStuck(a.failWithBroker)
 	return client, nil
 }
 
