@@ -98,7 +98,7 @@ func New(cfg *config.Config, o Options) *Agent {
 	})
 	a.publisher = node.NewPublisher(n, a.metrics, o.Tracer)
 	a.reconciler = provision.New(n, provision.Options{
-		NoSetup: o.NoSetup, Fail: func(err error) { a.fail(fmt.Errorf("%w: %w", ErrBroker, err)) }, Failed: a.fatal.Done(),
+		NoSetup: o.NoSetup, Fail: a.failWithBroker, Failed: a.fatal.Done(),
 	})
 	a.scheduler = cron.New(n, a.publisher, a.metrics)
 	a.emitter = events.New(n)
@@ -211,6 +211,7 @@ func (a *Agent) connect(ctx context.Context) (*broker.Client, error) {
 	// In development, there may be no configuration file with which to run "fairlead setup".
 	client.Streams.RecreateAll = a.o.CreateQueues
 	client.Streams.ExpectEvents(cfg)
+	client.OnStuck(a.failWithBroker)
 	return client, nil
 }
 
@@ -234,8 +235,12 @@ func (a *Agent) startLeaderDuties(queues []config.Queue) {
 	}
 }
 
+// failWithBroker records a fatal error that NATS has caused.
+func (a *Agent) failWithBroker(err error) { a.fail(fmt.Errorf("%w: %w", ErrBroker, err)) }
+
 // Done returns a channel that is closed after a fatal error, for example when another live agent has this agent's id.
-// [Agent.Err] then returns the error, and the caller must stop the agent.
+// [Agent.Err] then returns the error, and the caller must stop the agent. If the embedded NATS server is stuck, only
+// the exit of the process frees its store.
 func (a *Agent) Done() <-chan struct{} { return a.fatal.Done() }
 
 // Err returns the fatal error that closed [Agent.Done], or nil if there was none.
