@@ -1,5 +1,6 @@
 # frozen_string_literal: true
 
+require "socket"
 require_relative "support/agent"
 
 # fairlead-jobs as a process, and the gem as a package.
@@ -62,6 +63,50 @@ class CommandTest < Minitest::Test
     end
 
     assert_equal 0, repeated
+  end
+
+  # Starts a worker as a unit with Type=notify does, and returns it with the queue of its notices.
+  def start_as_unit(address, env = {})
+    socket = Socket.new(:UNIX, :DGRAM).tap { |one| one.bind(Socket.sockaddr_un(address.sub("@", "\0"))) }
+    notices = Queue.new
+    Thread.new { loop { notices << socket.recv(100) } }
+    @env.merge!(Agent.new(default: {}).env, env, "NOTIFY_SOCKET" => address)
+    File.write("#{@folder}/gate.rb", <<~RUBY)
+      class GateJob < ActiveJob::Base
+        def perform = (File.write("begun", ""); sleep 0.05 until File.exist?("open"))
+      end
+      GateJob.perform_later
+    RUBY
+    worker = start("-r", APP, "-r", "gate.rb", "-q", "default")
+    eventually("the job runs") { File.exist?("#{@folder}/begun") }
+    [worker, -> { eventually("a notice comes") { !notices.empty? } && notices.pop }]
+  end
+
+  def test_systemd_hears_of_the_start_and_the_stop_and_gets_pings_until_the_end
+    worker, notice = start_as_unit("#{@folder}/notify", "WATCHDOG_USEC" => "200000")
+
+    assert_equal %w[READY=1 WATCHDOG=1 WATCHDOG=1], Array.new(3) { notice.call }
+    worker.signal("TERM")
+    eventually("it reports its stop") { notice.call == "STOPPING=1" }
+
+    assert_equal %w[WATCHDOG=1 WATCHDOG=1], Array.new(2) { notice.call }
+    File.write("#{@folder}/open", "")
+    worker.finish
+  end
+
+  def test_systemd_gets_no_pings_for_another_process
+    address = RUBY_PLATFORM.include?("linux") ? "@#{@folder}" : "#{@folder}/notify"
+    worker, notice = start_as_unit(address, "WATCHDOG_USEC" => "200000", "WATCHDOG_PID" => Process.pid.to_s)
+    File.write("#{@folder}/open", "")
+    worker.stop
+
+    assert_equal %w[READY=1 STOPPING=1], Array.new(2) { notice.call }
+  end
+
+  def test_a_missing_notify_socket_is_logged_once_and_stops_nothing
+    @env.merge!(Agent.new(default: {}).env, "NOTIFY_SOCKET" => "#{@folder}/none")
+
+    assert_equal 1, start("-r", APP, "-q", "default").await_output("READY=1").stop.scan("NOTIFY_SOCKET=#{@folder}/none").size
   end
 
   def test_bad_arguments_name_the_cause

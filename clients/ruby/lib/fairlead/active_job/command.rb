@@ -11,6 +11,7 @@ require_relative "sidekiq_schedules"
 require_relative "sidekiq_workers"
 require_relative "solid_queue_settings"
 require_relative "solid_queue_workers"
+require_relative "systemd"
 
 module Fairlead
   module ActiveJob
@@ -177,7 +178,7 @@ module Fairlead
         Database.release_connections # those that the app took while it booted
         Signals.stopping([worker]) do # a supervisor may stop the worker as soon as it has read the next line
           Fairlead.logger.info("serving #{worker.capsule}, concurrency #{@options[:concurrency]}")
-          Fairlead.run(worker)
+          Systemd.reporting(worker) { Fairlead.run(worker) }
         end
       end
 
