@@ -153,6 +153,9 @@ class _RemoteEngine:
     def progress(self, token: str, value: str) -> None:
         self._channel.send("progress", token, value)
 
+    def reserve(self, slots: int) -> None:
+        self._channel.send("reserve", slots)
+
     def alive(self) -> None:
         self._channel.send("alive")
 

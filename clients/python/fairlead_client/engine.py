@@ -96,6 +96,7 @@ class Engine:
         self._held: Dict[str, Held] = {}
         self._early: Dict[str, str] = {}  # revocations that may have overtaken the answer to the pull
         self._running = 0  # handlers
+        self._reserved = settings.reserved
         self._session = ""
         self._earlier: Set[str] = set()  # the tokens of running handlers that an earlier session has started
         self._settlers: Dict[str, queue.SimpleQueue[Optional[Tuple[Held, Settlement]]]] = {}
@@ -158,8 +159,9 @@ class Engine:
         pause = Pause()
         while True:
             with self._changed:
-                self._changed.wait_for(lambda: self._stop.is_set() or self._session and len(self._held) < self._concurrency)
-                free, session, taken = self._concurrency - len(self._held), self._session, len(self._earlier)
+                self._changed.wait_for(lambda: self._stop.is_set() or self._session and len(self._held) + self._reserved < self._concurrency)
+                free, session = self._concurrency - self._reserved - len(self._held), self._session
+                taken = self._reserved + len(self._earlier)
             if self._stop.is_set():
                 return
             if self._stalled:
@@ -260,6 +262,11 @@ class Engine:
                 held.extend_at = min(held.extend_at, math.ceil(time.monotonic() / TICK) * TICK)  # on a grid, so that jobs share a request
                 if held.extend_at < self._next_look:
                     self._look.set()
+
+    def reserve(self, slots: int) -> None:
+        with self._changed:
+            self._reserved = slots
+            self._changed.notify_all()
 
     def alive(self) -> None:
         with self._changed:

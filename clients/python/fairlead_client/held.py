@@ -32,6 +32,7 @@ class Settings(NamedTuple):
     preferred: tuple[str, ...] = ()  #: capsules that are asked in this order, without waiting, before each pull from ``capsule``
     pid: int = 0  #: of the worker, because the engine may run in a helper process
     cancel_grace: float = 0  #: how long the handlers' side waits before it interrupts a cancelled job
+    reserved: int = 0  #: slots that another engine's jobs hold at the start; see Listener.reserve
 
     def session_headers(self) -> dict[str, str]:
         """Tell the agent which process the session belongs to."""
@@ -66,6 +67,9 @@ class Listener(Protocol):
 
     def progress(self, token: str, value: str) -> None:
         """Publish a job's progress, which is JSON text."""
+
+    def reserve(self, slots: int) -> None:
+        """Leave so many slots to the jobs of other engines, which share the handlers."""
 
     def alive(self) -> None:
         """Answer a probe."""

@@ -37,6 +37,27 @@ class Control(World):
         self.drained()
         self.assertIn("Purged 1 message", self.finished("purge", "-f", "-Q", "extra"))
 
+    def test_tasks_of_an_earlier_session_keep_their_slots(self):
+        def slots():
+            return sum(worker["slots"] for worker in self.admin("GET", "/v1/workers")["workers"])
+
+        self.worker("-c 2")
+        for _ in range(5):
+            self.send("early", "s", gate="earlier")
+        self.starts(2)
+        self.ask("pool_grow", n=1)  # the worker opens another session for that
+        self.starts(3)
+        self.assertEqual(self.status()["in_flight"], 3)
+        self.agent.kill()
+        type(self).start_agent()
+        until("remote control works again", lambda: self.app.control.ping(limit=1))
+        self.ask("pool_grow", n=1)
+        self.starts(4)
+        self.assertEqual(slots(), 1)
+        self.open("earlier")
+        until("all slots are declared again", lambda: slots() == 4)
+        self.drained()
+
     def test_autoscale_reaches_its_maximum(self):
         self.worker("--autoscale 3,1")
         for n in range(4):

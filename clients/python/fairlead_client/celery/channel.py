@@ -211,7 +211,8 @@ class Channel(virtual.Channel):
         if self._feed is None or self._feed.demand != demand:
             self.stop_feed()
             if demand is not None:
-                self._feed = Feed(demand, self.options.socket, self.connection.inbox, self._deliver)
+                earlier = self._stopped if self.owner is not None else []  # a worker's tasks share its pool
+                self._feed = Feed(demand, self.options.socket, self.connection.inbox, self._deliver, earlier)
 
     def _deliver(self, job: Job) -> bool:
         """Call the consumer of a job's queue. Where several names share that queue, any of their consumers will do."""

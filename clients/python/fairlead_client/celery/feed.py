@@ -6,6 +6,7 @@ import math
 import threading
 from collections import deque
 from functools import partial
+from collections.abc import Sequence
 from typing import Callable, NamedTuple
 
 from .. import engine
@@ -13,7 +14,7 @@ from ..connection import configured
 from ..crew import Crew, skipped
 from ..driver import Driver
 from ..errors import FairleadError, spelled
-from ..held import Settings
+from ..held import Listener, Settings
 from ..messages import Message
 from ..settling import Settlement
 from .errors import translate
@@ -59,18 +60,27 @@ class Job:
 
 
 class Feed(Crew):
-    """Holds as many jobs as the demand has slots, and offers each to ``deliver`` in the thread that runs the inbox."""
+    """Holds as many jobs as the demand has slots, and offers each to ``deliver`` in the thread that runs the inbox.
 
-    def __init__(self, demand: Demand, socket: str | None, inbox: Inbox, deliver: Callable[[Job], object]) -> None:
+    The jobs of the ``earlier`` feeds, which must have been stopped, use some of those slots until they are settled.
+    """
+
+    def __init__(self, demand: Demand, socket: str | None, inbox: Inbox, deliver: Callable[[Job], object], earlier: Sequence[Feed] = ()) -> None:
         super().__init__(deliver)
         self.demand = demand
         self.jobs: dict[str, Job] = {}  #: the unsettled ones, by token
         self._inbox = inbox
         self._arrived: deque[Job] = deque()  # not offered yet
         self._stop = threading.Event()
+        self._earlier = list(earlier)
+        self._successor: Feed | None = None
+        self._counting = threading.RLock()  # so that the engine gets the newest count last
+        self._started = False
+        for feed in earlier:
+            feed._successor = self
         # No task is ever abandoned: Celery's pool decides what becomes of one that does not end.
         settings = Settings(demand.capsule, demand.slots, None, configured(socket), math.inf, engine.HANG_UP, engine.FLUSH)
-        self._driver = Driver(settings._replace(preferred=demand.preferred), self, self._stop, helper=demand.helper)
+        self._driver = Driver(settings._replace(preferred=demand.preferred, reserved=self._reserved()), self, self._stop, helper=demand.helper)
         self._thread = threading.Thread(target=self._run, name=f"fairlead-{demand.capsule}", daemon=True)
         self._thread.start()
 
@@ -78,9 +88,15 @@ class Feed(Crew):
     def over(self) -> bool:
         return not self._thread.is_alive()
 
+    def start(self, listener: Listener) -> None:
+        super().start(listener)
+        self._started = True
+        self._recount()
+
     def stop(self) -> None:
         """Take no more jobs, and return those that were not offered. The others are held until they are settled."""
         self._stop.set()
+        self._earlier = []  # it needs no slots any more
         while job := self._next_arrival():
             job.give_back("its consumer stopped")
 
@@ -93,10 +109,21 @@ class Feed(Crew):
         if job := self.jobs.pop(settlement["token"], None):
             job.on_revoked = job.on_answered = None
             self._finish(settlement)
+            if self._successor is not None:
+                self._successor._recount()
 
     def wake(self) -> None:
         """Make the consumer's loop run the calls that other threads have left for it."""
         self._inbox.post(lambda: True)
+
+    def _reserved(self) -> int:
+        return sum(len(feed.jobs) for feed in self._earlier)
+
+    def _recount(self) -> None:
+        with self._counting:
+            reserved = self._reserved()
+            if self._started and not self._stop.is_set():
+                self._listener.reserve(reserved)
 
     def _run(self) -> None:
         try:
