@@ -90,6 +90,17 @@ func (r *Runner) Stop(ctx context.Context) error {
 	return r.err
 }
 
+// Abandon stops the runner without releasing the lease, which then expires as after a crash. A later call of Stop does
+// nothing.
+func (r *Runner) Abandon() {
+	r.stop.Do(func() {
+		r.cancel()
+		r.loop.Close()
+		r.timer.Stop()
+		r.requests.Wait()
+	})
+}
+
 // Held returns the fencing token of the lease, or 0 if this candidate does not hold it. Jobs may be delivered and
 // settled before the time until, which each confirmed renewal extends. Held takes no lock, so call it immediately
 // before each use of the lease.

@@ -72,6 +72,8 @@ type Book struct {
 	leaving     bool // ReturnAll was called, so new deliveries do not count as attempts
 	counts      Stats
 
+	expectsAdoption bool // see ExpectAdoption
+
 	nextExpiryCheck instant // when runExpiry wakes up next, at the latest
 }
 

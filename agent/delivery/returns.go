@@ -125,7 +125,7 @@ func (b *Book) resolveUnconfirmedLocked(id uint64, notOurs bool) (forLeader []fo
 }
 
 // ReturnAll tells apps to stop their running jobs, and returns those jobs to their queues. It is the last step of a
-// drain.
+// drain. After [Book.ExpectAdoption], it leaves most of them running instead.
 //
 // The handlers of these jobs have started, so each run counts as an attempt, but not towards max_attempts. A job that
 // is delivered after this call does not count as an attempt at all. Acks and nacks that are already in progress are
@@ -136,7 +136,7 @@ func (b *Book) ReturnAll() {
 	b.leaving = true
 	var returns []pendingReturn
 	for _, e := range b.byToken { // returnJobsLocked sorts them
-		if e.state == live {
+		if e.state == live && !b.leaveLocked(e) {
 			b.notifyRevokedLocked(e, api.RevokedExpired)
 			returns = append(returns, b.markLostLocked(e, outcomeExpired, Drained, "the agent stopped while the job was running"))
 		}

@@ -195,6 +195,8 @@ func (a *fakeAgent) Start(ctx context.Context) error {
 	return err
 }
 
+func (a *fakeAgent) DrainForAdoption(ctx context.Context, _ bool) error { return a.Drain(ctx) }
+
 func (a *fakeAgent) Drain(ctx context.Context) error {
 	a.f.record("drain")
 	if a.f.slowDrain {

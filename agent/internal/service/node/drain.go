@@ -31,12 +31,12 @@ func (n *Node) State() string {
 	return api.StateActive
 }
 
-// AwaitDrain blocks until no job is in flight, or until the configured drain timeout passes. It checks both the
+// AwaitDrain blocks until no job is in flight, the configured drain timeout passes, or the agent stops. It checks both the
 // delivery registry and the capsules, which fetch jobs for workers. The registry alone could miss a job, because it
 // learns of the job shortly after a capsule has given it to a worker's request.
 func (n *Node) AwaitDrain() {
 	const pollInterval = 5 * time.Millisecond
-	ctx, cancel := context.WithTimeout(context.Background(), n.Settings().Agent.DrainTimeout)
+	ctx, cancel := context.WithTimeout(n.Life, n.Settings().Agent.DrainTimeout)
 	defer cancel()
 	for ; n.Book.WaitIdle(ctx) == nil && ctx.Err() == nil; time.Sleep(pollInterval) {
 		inFlight := 0
@@ -47,7 +47,9 @@ func (n *Node) AwaitDrain() {
 			return
 		}
 	}
-	n.Log.Warn("the drain timeout has passed; running jobs continue until the agent stops", "messages", n.Book.InFlight())
+	if n.Life.Err() == nil {
+		n.Log.Warn("the drain timeout has passed; running jobs continue until the agent stops", "messages", n.Book.InFlight())
+	}
 }
 
 // ReturnAll gives the jobs that apps still hold back to their queues, and waits until the leaders have answered or ctx ends.

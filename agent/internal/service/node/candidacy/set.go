@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -155,6 +156,16 @@ func (s *Set) Want(capsule, queue string, want bool) {
 		candidate.runner.Tell((*leases.Machine).Want)
 	default:
 		candidate.runner.Tell((*leases.Machine).Unwant)
+	}
+}
+
+// Abandon stops all candidates without releasing their leases. Stop must still be called.
+func (s *Set) Abandon() {
+	s.mu.Lock()
+	candidates := slices.Collect(maps.Values(s.candidates))
+	s.mu.Unlock()
+	for _, candidate := range candidates { // order does not matter: the candidates are independent
+		candidate.runner.Abandon()
 	}
 }
 

@@ -1,0 +1,46 @@
+package delivery
+
+import "github.com/fairlead/fairlead/agent/api"
+
+// ExpectAdoption makes [Book.ReturnAll] leave running jobs with their workers, as a crash of the agent would. The next
+// agent adopts them. The jobs of a worker that is stopping are still returned.
+func (b *Book) ExpectAdoption() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.expectsAdoption = true
+}
+
+// Running describes the jobs that apps are running.
+type Running struct {
+	// MayBeOrphaned is true if the worker of a job may not outlive the agent, because it is stopping or has no session.
+	MayBeOrphaned bool
+	// UnderLease is true if a single active consumer runs a job.
+	UnderLease bool
+}
+
+// Running describes the jobs that apps are running now.
+func (b *Book) Running() (r Running) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, e := range b.byToken { // order does not matter: any job decides
+		if e.state != live {
+			continue
+		}
+		wasAdopted := e.owner == noOwner{}
+		r.MayBeOrphaned = r.MayBeOrphaned || !wasAdopted && (e.session == nil || e.session.ID == "" || e.session.stopping)
+		r.UnderLease = r.UnderLease || e.m.Tenure != nil
+	}
+	return r
+}
+
+// leaveLocked stops tracking a running job without telling its worker or its leader, if another agent is to adopt the
+// job. It reports whether it has done so.
+func (b *Book) leaveLocked(e *entry) bool {
+	if !b.expectsAdoption || !e.written || e.revoked == api.RevokedTimeout || e.session != nil && e.session.stopping {
+		return false
+	}
+	b.closeLocked(e, outcomeExpired, b.now())
+	b.outcomes.forget(e.id) // only the leader knows it
+	b.decrementInFlightLocked(1)
+	return true
+}
