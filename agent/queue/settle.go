@@ -133,7 +133,7 @@ func (q *Queue) endDelivery(r *journal.Running, how Settlement) Status {
 		q.refundTurn(j, r.Attempt, how.Reason)
 	}
 	if q.spare.on && how.Result != Unused && !putOff {
-		q.noteSpareEnd(j, &how)
+		q.noteSpareEnd(j, r.Attempt, &how)
 	}
 	switch scope := scopeOf(&how); {
 	case scope == journal.OfQueue:

@@ -115,6 +115,33 @@ func TestTrustEnds(t *testing.T) {
 	}
 }
 
+func TestALostJobThatIsRefusedAtOnceIsNoQuickJob(t *testing.T) {
+	for result, want := range map[Result]int{Reject: 4, Snooze: 4, Ack: 8} {
+		s := startingSlowly(t, nil)
+		s.publish(repeat(20, "p1.busy")...)
+		for _, job := range s.next(8) {
+			s.end(job, Settlement{Result: Lost, Stop: AgentStop})
+		}
+		s.now = s.now.Add(time.Millisecond)
+		for _, job := range s.next(8) {
+			s.end(job, Settlement{Result: result, Delay: time.Hour})
+		}
+		expect.Equal(t, "the starts after the result "+string(result), len(s.next(8)), want)
+	}
+}
+
+func TestAReportWithoutTheSlotOfAnAdoptedJobFreesNoSlot(t *testing.T) {
+	s := startingSlowly(t, nil)
+	s.reportSlots("b", 1)
+	s.publish(repeat(3, "p1.busy")...)
+	job := s.next(1)[0]
+	expect.Equal(t, "the reasons on one slot", len(s.q.HeldBack(s.now, 1)), 0)
+	s.q.Adopt(s.now, job.Seq, s.q.state.Out[job.Seq].Token(), journal.Delivery{Boot: "next", Take: 1})
+	s.reportSlots("b", 0)
+	s.reportSlots("next", 1)
+	expect.Equal(t, "the starts", len(s.next(1)), 0)
+}
+
 func TestAJobThatStartsSlowlySaysWhyAndCountsAsRunnable(t *testing.T) {
 	s := startingSlowly(t, nil)
 	s.publish(repeat(10, "p1.busy")...)

@@ -84,15 +84,19 @@ func (q *Queue) noteSpareMove(j *jobs.Job) {
 
 // noteSpareEnd tells the rule that a handler has ended. A pause between steps counts as a success, because the job has
 // shown that it gives its slot back. Any other snooze says nothing about the tenant's next jobs.
-func (q *Queue) noteSpareEnd(j *jobs.Job, how *Settlement) {
-	t := &shareOfJob(j).tenant.spare
-	t.NoteEnd(j.Since, q.at, q.slots())
-	if how.Result == Snooze && how.Pause == 0 {
-		return
-	}
+func (q *Queue) noteSpareEnd(j *jobs.Job, attempt int, how *Settlement) {
 	// A job that is being revoked was cancelled, or has exceeded its time limit unless its agent says otherwise.
 	revoked := j.State == jobs.Revoking && (!how.Timed || q.jobs.Cancelled(j.Seq))
-	t.NoteOutcome(j.Since, q.at, !revoked && (how.Result == Ack && !how.Failed || how.Result == Snooze))
+	succeeded := !revoked && (how.Result == Ack && !how.Failed || how.Result == Snooze && how.Pause != 0)
+	// Celery refuses at once to repeat a task that was lost. That says nothing about how long the backlog's jobs take.
+	if q.spare.rule.SlowStart && attempt > 1 && !succeeded && q.at.Sub(j.Since) < spare.QuickJob {
+		return
+	}
+	t := &shareOfJob(j).tenant.spare
+	t.NoteEnd(j.Since, q.at, q.slots())
+	if how.Result != Snooze || succeeded {
+		t.NoteOutcome(j.Since, q.at, succeeded)
+	}
 }
 
 // updateSpare tells the rule that a tenant's jobs have changed.
@@ -202,7 +206,21 @@ func (q *Queue) slowStarts(s *share) int {
 	if !p.rule.SlowStart || p.lifted || !p.fleet.IsKnown() {
 		return spare.Unlimited
 	}
-	return p.rule.Starts(q.at, &s.tenant.spare, q.requestOf(s))
+	r := q.requestOf(s)
+	if r.Slots == 1 && q.runsAdoptedJob() { // a take can overtake the report of that job's slot, which must not turn the rule off
+		r.Slots++
+	}
+	return p.rule.Starts(q.at, &s.tenant.spare, r)
+}
+
+// runsAdoptedJob reports whether an agent runs a job that another one has delivered. It visits every running job.
+func (q *Queue) runsAdoptedJob() bool {
+	for j := range q.inFlight() {
+		if r, _ := q.jobs.Delivery(j.Seq); r.Token().Boot != r.Boot {
+			return true
+		}
+	}
+	return false
 }
 
 // slowStartLimit returns how many slots the slow start allows a tenant that it holds, at the highest level that is held.

@@ -56,21 +56,23 @@ func TestAHangingTenantStopsNobodyWhenTheOnlyPodIsReplaced(t *testing.T) {
 }
 
 func TestAHangingTenantStopsNobodyWhenTheWorkerOutlivesItsAgent(t *testing.T) {
-	harness.Virtually(t, func(t *testing.T) {
-		f := startHangingFleetWith(t, 1, starterQueue(t))
-		a := f.agents[0]
-		f.startWorker(a, 8)
-		f.wantServed("at first", a, 0)
-		f.hang("q", "busy")
-		f.wantServed("after the burst", a, 4)
-		for range 3 {
-			a.Kill()
+	for _, slots := range []int{2, 8} {
+		harness.RunVirtually(t, fmt.Sprint(slots, " slots"), func(t *testing.T) {
+			f, half := startHangingFleetWith(t, 1, starterQueue(t)), int64(slots/2)
+			a := f.agents[0]
+			f.startWorker(a, slots)
+			f.wantServed("at first", a, 0)
+			f.hang("q", "busy")
+			f.wantServed("after the burst", a, half)
 			f.settings[0].Dir = a.Dir // the worker must find the socket again
-			a = harness.StartAgent(t, f.settings[0])
-			time.Sleep(time.Minute)
-			f.wantServed("after the restart", a, 4)
-		}
-	})
+			for range 3 {
+				a.Kill()
+				a = harness.StartAgent(t, f.settings[0])
+				time.Sleep(time.Minute)
+				f.wantServed("after the restart", a, half)
+			}
+		})
+	}
 }
 
 // twoStarterQueues returns the queue from init under the names q and other.
