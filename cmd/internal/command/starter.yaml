@@ -16,11 +16,14 @@ queues:
     unknown_kind_grace: 15m          # a new kind of job waits for the deploy that brings its handler
     steps: true                      # let jobs store steps, and resume where they stopped
     dead_letters: {overflow: ring}   # when failed jobs fill their room, the oldest are dropped
-    # timeout: 30m                   # an attempt that takes longer fails, whatever limit its framework has
+    # app_cancel: true               # let apps cancel jobs, and not only operators
+    # timeout: 30m                   # a run that takes longer fails, whatever limit its framework has
     # plans:
     #   default: {in_flight: 10}     # the most jobs that one tenant runs at a time, on all workers together
     # NATS reserves these sizes, 3840 MiB together. One tenant can use about half of each.
-    limits: {max_bytes: 1GiB}        # the jobs
+    limits:
+      max_bytes: 1GiB                # the jobs
+      # max_schedules_per_key: 100   # let apps set this many schedules for each tenant
     storage:
       # replicas: 3                  # on a cluster of three NATS servers
       journal_bytes: 1GiB
