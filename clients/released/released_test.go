@@ -69,6 +69,7 @@ var corrections = []correction{
 	{"85292a10", "python", "test_a_stopping_worker_pauses_before_its_next_new_step", freePause},
 	{"85292a10", "node", "a pause in one branch of Promise.all waits for the steps of the others", earlySleep},
 	{"85292a10", "node", "a sleep refuses a bad duration before it stores anything, and the value of another step", pastSleep},
+	{"a62ddd4f", "python", "test_finished_work_is_stored_and_its_change_is_logged", "a step goes on with a value that was lost or replaced"},
 	{"340faac2", "go", "TestAValueThatWouldChangeIsRefused", strictType},
 	{"340faac2", "python", "test_a_value_that_would_change_is_refused", strictType},
 	{"340faac2", "python", "test_payloads_outputs_and_steps_are_compared", strictType},
