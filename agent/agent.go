@@ -103,6 +103,7 @@ func New(cfg *config.Config, o Options) *Agent {
 	a.scheduler = cron.New(n, a.publisher, a.metrics)
 	a.emitter = events.New(n)
 	a.steps = steps.New(n)
+	n.StepLog = a.steps.LogOf
 	a.publisher.Steps = a.steps
 	a.reporter = status.New(status.Parts{Node: n, Reconciler: a.reconciler, Scheduler: a.scheduler, Emitter: a.emitter, Steps: a.steps, Version: o.Version})
 	a.admin = admin.New(n, a.publisher, a.reporter, a.emitter, a.steps)

@@ -138,6 +138,9 @@ func encodeJobQuery(q api.JobQuery) string {
 	if q.Retries {
 		query.Set("retries", "true")
 	}
+	if q.WithoutPaused {
+		query.Set("without_paused", "true")
+	}
 	return query.Encode()
 }
 

@@ -560,6 +560,7 @@ paths:
         - {$ref: "#/components/parameters/OfState"}
         - {$ref: "#/components/parameters/OfKind"}
         - {name: retries, in: query, description: "only a framework's retries", schema: {type: boolean, default: false}}
+        - {name: without_paused, in: query, description: "leave out the retrying jobs that have paused between their steps", schema: {type: boolean, default: false}}
         - {$ref: "#/components/parameters/ListMax"}
         - {$ref: "#/components/parameters/After"}
         - {$ref: "#/components/parameters/JobWait"}
@@ -1246,7 +1247,7 @@ components:
     ListMax: {name: max, in: query, schema: {type: integer, format: int64, minimum: 1, maximum: 1000, default: 100}}
     OfId: {name: id, in: query, description: "with this id only; without key, in every tenant", schema: {type: string, minLength: 1}}
     OfKey: {name: key, in: query, description: "of this tenant only; key= is the jobs without a key", schema: {type: string}}
-    OfState: {name: state, in: query, schema: {$ref: "#/components/schemas/JobState"}}
+    OfState: {name: state, in: query, description: "paused selects the retrying jobs that have paused between their steps", schema: {enum: [delayed, waiting, running, retrying, done, dead, cancelled, expired, evicted, purged, replaced, paused]}}
     Lock: {name: Fairlead-Lock, in: header, description: "the lock that the job needs, percent-encoded", schema: {type: string}}
     RunningDelivery: {name: Fairlead-Delivery, in: header, schema: {type: string}, description: "the token of the running job whose handler sends this request. The job's first publishes may then exceed its tenant's share of storage. It is not stored. A token that this agent does not hold has no effect"}
     LockLimit: {name: Fairlead-Lock-Limit, in: header, schema: {$ref: "#/components/schemas/LockLimit"}}
@@ -1431,6 +1432,21 @@ components:
         timeout_at: {type: string, format: date-time, description: "when this attempt is revoked, however often it is extended"}
         give_way_at: {type: string, format: date-time, description: "from this time on, ask between steps whether to give way. Absent without steps.give_way"}
     StepValue: {description: "any JSON value of up to 256 KiB"}
+    StepLog:
+      type: object
+      description: what a job that is done has done, without the values
+      required: [steps]
+      properties:
+        steps: {type: array, items: {$ref: "#/components/schemas/LoggedStep"}, description: "the latest 20, oldest first"}
+        earlier: {type: integer, format: int64, description: how many came before those}
+    LoggedStep:
+      type: object
+      required: [name, at]
+      properties:
+        name: {type: string}
+        at: {type: string, format: date-time, description: when it was stored}
+        signal: {type: boolean, description: the outcome of a wait}
+        timed_out: {type: boolean, description: that wait has timed out}
     Step:
       type: object
       required: [name, at]
@@ -1630,6 +1646,8 @@ components:
         waiting: {type: integer, format: int64, description: can be delivered now}
         in_flight: {type: integer, format: int64}
         delayed: {type: integer, format: int64, description: "backs off, or waits for its time"}
+        retrying: {type: integer, format: int64, description: the part of delayed that backs off or is snoozed}
+        paused_jobs: {type: integer, format: int64, description: the part of retrying that has paused between steps}
         dead: {type: integer, format: int64}
         bytes: {type: integer, format: int64}
         paused: {type: boolean}
@@ -1668,6 +1686,7 @@ components:
         in_flight: {type: integer, format: int64}
         delayed: {type: integer, format: int64}
         retrying: {type: integer, format: int64, description: the part of delayed that backs off or is snoozed}
+        paused_jobs: {type: integer, format: int64, description: the part of retrying that has paused between steps}
         delayed_retries: {type: integer, format: int64, description: "the part of delayed that is a framework's retries; absent if the queue has over 100,000 delayed jobs"}
         oldest_age_seconds: {type: number}
         delivered_per_second: {type: number}
@@ -1680,6 +1699,7 @@ components:
         outsized: {type: boolean, description: "it has far more waiting, but gets less than its fair share: it counts as neither noisy nor quiet"}
         cost_left: {type: integer, format: int64, description: "what is left of its plan's cost_rate; below zero, a debt"}
         retrying: {type: integer, format: int64}
+        paused_jobs: {type: integer, format: int64, description: the part of retrying that has paused between steps}
         delayed_retries: {type: integer, format: int64, description: "its delayed jobs that are a framework's retries"}
         plan: {type: string}
         work: {$ref: "#/components/schemas/Work"}
@@ -1729,6 +1749,8 @@ components:
         waiting: {type: integer, format: int64, description: can be delivered now}
         in_flight: {type: integer, format: int64}
         delayed: {type: integer, format: int64, description: "backs off, or waits for its time"}
+        retrying: {type: integer, format: int64, description: the part of delayed that backs off or is snoozed}
+        paused_jobs: {type: integer, format: int64, description: the part of retrying that has paused between steps}
         dead: {type: integer, format: int64}
         bytes: {type: integer, format: int64}
         paused: {type: boolean}
@@ -1750,6 +1772,8 @@ components:
         waiting: {type: integer, format: int64, description: can be delivered now}
         in_flight: {type: integer, format: int64}
         delayed: {type: integer, format: int64, description: "backs off, or waits for its time"}
+        retrying: {type: integer, format: int64, description: the part of delayed that backs off or is snoozed}
+        paused_jobs: {type: integer, format: int64, description: the part of retrying that has paused between steps}
         dead: {type: integer, format: int64}
         bytes: {type: integer, format: int64}
         paused: {type: boolean}
@@ -1867,6 +1891,7 @@ components:
         in_flight: {type: integer, format: int64}
         delayed: {type: integer, format: int64}
         retrying: {type: integer, format: int64, description: the part of delayed that backs off or is snoozed}
+        paused_jobs: {type: integer, format: int64, description: the part of retrying that has paused between steps}
         oldest_age_seconds: {type: number}
         runnable: {type: integer, format: int64, description: "could start now, given enough workers: no pause, limit or snooze holds them"}
         usage: {$ref: "#/components/schemas/Usage"}
@@ -1955,6 +1980,7 @@ components:
         plan: {type: string, description: the tenant's}
         paused: {type: boolean}
         retrying: {type: integer, format: int64, description: back off or are snoozed}
+        paused_jobs: {type: integer, format: int64, description: the part of retrying that has paused between steps}
         runnable: {type: integer, format: int64, description: "could start now, given enough workers: no pause, limit or snooze holds them"}
         cost_left: {type: integer, format: int64, description: "what is left of its plan's cost_rate; below zero, a debt. Absent without such a budget"}
         usage: {$ref: "#/components/schemas/Usage"}
@@ -2003,6 +2029,7 @@ components:
         place: {type: integer, format: int64, minimum: 0, description: "waiting: an estimate of how many waiting jobs, of any tenant, start before it. It can rise. Only in a lookup by sequence or id, and absent during a pause, behind a lock or isolation, and while no worker serves the queue"}
         expected_at: {type: string, format: date-time, description: "waiting: an estimate of when it starts. Absent without place, and until the leader has seen 20 jobs end"}
         at_least: {type: boolean, description: "place and expected_at are lower bounds, because ahead has reached 1000"}
+        step_log: {$ref: "#/components/schemas/StepLog"}
         steps_cost: {type: integer, format: int64, description: the sum of the costs of the steps}
         waiting_for: {type: array, description: "the job's waits for signals that have no outcome yet", items: {$ref: "#/components/schemas/AwaitedSignal"}}
         steps: {type: array, maxItems: 1000, description: "unfinished or dead, in a lookup by sequence or id: the stored steps, oldest first. They have values only with payload=true", items: {$ref: "#/components/schemas/Step"}}
@@ -2133,6 +2160,7 @@ components:
         plan: {type: string, description: the tenant's}
         paused: {type: boolean}
         retrying: {type: integer, format: int64, description: back off or are snoozed}
+        paused_jobs: {type: integer, format: int64, description: the part of retrying that has paused between steps}
         runnable: {type: integer, format: int64, description: "could start now, given enough workers: no pause, limit or snooze holds them"}
         cost_left: {type: integer, format: int64, description: "what is left of its plan's cost_rate; below zero, a debt. Absent without such a budget"}
         usage: {$ref: "#/components/schemas/Usage"}

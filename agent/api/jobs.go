@@ -24,6 +24,10 @@ const (
 	JobReplaced  JobState = "replaced"
 )
 
+// JobPaused is what the commands and the dashboard call a job that is [JobRetrying] because it has paused between its
+// steps. No job has this state in the API, but a [JobQuery] can ask for it.
+const JobPaused JobState = "paused"
+
 // JobStates returns all states, in the order of a job's life.
 func JobStates() []JobState {
 	return []JobState{JobDelayed, JobWaiting, JobRunning, JobRetrying, JobDone, JobDead, JobCancelled, JobExpired, JobEvicted, JobPurged, JobReplaced}
@@ -31,6 +35,9 @@ func JobStates() []JobState {
 
 // Valid reports whether s is one of [JobStates].
 func (s JobState) Valid() bool { return slices.Contains(JobStates(), s) }
+
+// Selects reports whether a [JobQuery] with the state s lists the job. An empty state lists every job.
+func (s JobState) Selects(j *Job) bool { return s == "" || s == j.State || s == j.ShownState() }
 
 // Ended reports whether a job in this state will never run again. Retrying a dead letter makes a new job.
 func (s JobState) Ended() bool {
@@ -103,6 +110,8 @@ type Job struct {
 	// Steps lists the stored steps of an unfinished or dead job, the oldest first. Only a lookup by sequence or id sets
 	// it.
 	Steps []Step `json:"steps,omitempty"`
+	// StepLog is set for a job that is done, if it had steps and its queue keeps a history.
+	StepLog *StepLog `json:"step_log,omitempty"`
 	// StepsCost is the sum of the costs of those steps. WaitingFor lists the job's waits for signals that have no outcome.
 	StepsCost  int64           `json:"steps_cost,omitempty"`
 	WaitingFor []AwaitedSignal `json:"waiting_for,omitempty"`
@@ -117,6 +126,14 @@ type Job struct {
 	Headers     map[string]string `json:"headers,omitzero"`
 	Data        *string           `json:"data,omitempty"`
 	DataBase64  []byte            `json:"data_base64,omitempty"`
+}
+
+// ShownState returns the job's state as the commands and the dashboard name it; see [JobPaused].
+func (j *Job) ShownState() JobState {
+	if j.State == JobRetrying && j.Paused != "" {
+		return JobPaused
+	}
+	return j.State
 }
 
 // Payload returns the payload's bytes from Data or DataBase64. It returns nil if the job was fetched without its
@@ -149,13 +166,15 @@ type JobList struct {
 type JobQuery struct {
 	ID      string        // only jobs with this id, newest first
 	Key     *string       // only this tenant's jobs; "" for the jobs without a key, nil for all tenants
-	State   JobState      // "" matches every state
+	State   JobState      // "" matches every state; JobRetrying includes JobPaused
 	Kind    string        // "" matches every kind
 	Max     int           // 1 to MaxJobsPage; 0 means 100
 	After   string        // the Next value of the previous page
 	Wait    time.Duration // with ID, wait up to this long for the jobs to end; at most 5 minutes
 	Payload bool          // include the payloads of the jobs that still have one
 	Retries bool          // only a framework's retries; see [Job.Retry]
+	// WithoutPaused leaves out the jobs that are [JobPaused].
+	WithoutPaused bool
 }
 
 // JobWait is a request to wait for a job to end. It is one line of the body of POST /v1/queues/{queue}/jobs/wait. It

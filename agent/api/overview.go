@@ -103,7 +103,8 @@ type TenantOverview struct {
 	WaitedSeconds    float64 `json:"waited_seconds"`
 	LongestSeconds   float64 `json:"longest_wait_seconds"`
 	OldestAgeSeconds float64 `json:"oldest_age_seconds"`
-	Retrying         uint64  `json:"retrying,omitempty"`        // the number of jobs that are backing off or snoozed
+	Retrying         uint64  `json:"retrying,omitempty"`        // the number of jobs that are backing off, snoozed or paused
+	PausedJobs       uint64  `json:"paused_jobs,omitempty"`     // as in [LevelStat]
 	DelayedRetries   uint64  `json:"delayed_retries,omitempty"` // as in [LevelOverview]
 	Plan             string  `json:"plan,omitempty"`
 	Work             Work    `json:"work,omitzero"`

@@ -133,6 +133,9 @@ type QueueSummary struct {
 	Dead     uint64 `json:"dead"`
 	Bytes    uint64 `json:"bytes"`
 	Paused   bool   `json:"paused,omitempty"` // no agent delivers the queue's jobs
+	// Retrying and PausedJobs are the sums of those in [LevelStat].
+	Retrying   uint64 `json:"retrying,omitempty"`
+	PausedJobs uint64 `json:"paused_jobs,omitempty"`
 	// HeldBack lists the limits that keep waiting jobs from starting. In a list of queues, it has only the main reason.
 	HeldBack []HeldBack `json:"held_back"`
 	// Problems lists the reasons why the queue cannot deliver jobs.
@@ -222,7 +225,8 @@ type LevelStat struct {
 	Waiting          uint64  `json:"waiting"`
 	InFlight         uint64  `json:"in_flight"`
 	Delayed          uint64  `json:"delayed"`
-	Retrying         uint64  `json:"retrying,omitempty"` // how many of the Delayed jobs are backing off or snoozed
+	Retrying         uint64  `json:"retrying,omitempty"`    // how many of the Delayed jobs are backing off, snoozed or paused
+	PausedJobs       uint64  `json:"paused_jobs,omitempty"` // how many of the Retrying jobs are [JobPaused]; 0 under a leader up to 0.9.0
 	OldestAgeSeconds float64 `json:"oldest_age_seconds"`
 	Runnable         uint64  `json:"runnable"`
 	Usage            *Usage  `json:"usage,omitempty"`
@@ -266,15 +270,16 @@ type HeldBack struct {
 
 // KeyStat holds the job counts, weight and plan of one tenant in a queue.
 type KeyStat struct {
-	Key      string  `json:"key"`
-	Waiting  uint64  `json:"waiting"`
-	InFlight uint64  `json:"in_flight"`
-	Weight   float64 `json:"weight"`
-	From     string  `json:"weight_from"`
-	Plan     string  `json:"plan,omitempty"`
-	Paused   bool    `json:"paused,omitempty"`
-	Retrying uint64  `json:"retrying,omitempty"` // the number of jobs that are backing off or snoozed
-	Runnable uint64  `json:"runnable,omitempty"`
+	Key        string  `json:"key"`
+	Waiting    uint64  `json:"waiting"`
+	InFlight   uint64  `json:"in_flight"`
+	Weight     float64 `json:"weight"`
+	From       string  `json:"weight_from"`
+	Plan       string  `json:"plan,omitempty"`
+	Paused     bool    `json:"paused,omitempty"`
+	Retrying   uint64  `json:"retrying,omitempty"`    // the number of jobs that are backing off, snoozed or paused
+	PausedJobs uint64  `json:"paused_jobs,omitempty"` // as in [LevelStat]
+	Runnable   uint64  `json:"runnable,omitempty"`
 	// CostLeft is the remaining budget under the cost_rate of the tenant's plan. A negative value is a debt. It is nil
 	// if the tenant has no such budget.
 	CostLeft *int64 `json:"cost_left,omitempty"`

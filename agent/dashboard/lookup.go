@@ -106,8 +106,9 @@ func (h *handler) findJobs(ctx context.Context, query url.Values) (*api.JobList,
 	}
 	q := api.JobQuery{ID: query.Get("id"), Kind: query.Get("kind"), State: api.JobState(query.Get("state")), After: query.Get("after"), Max: jobsPerPage}
 	q.Retries = query.Get("retries") == "true"
-	if q.State != "" && !q.State.Valid() {
-		return nil, badRequest("state=%.64q is not a job state: use one of %v", q.State, api.JobStates())
+	q.WithoutPaused = q.State == api.JobRetrying
+	if q.State != "" && q.State != api.JobPaused && !q.State.Valid() {
+		return nil, badRequest("state=%.64q is not a job state: use one of %v", q.State, append(api.JobStates(), api.JobPaused))
 	}
 	if query.Has("key") {
 		q.Key = new(query.Get("key"))

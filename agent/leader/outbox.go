@@ -2,6 +2,7 @@ package leader
 
 import (
 	"encoding/base64"
+	"encoding/json"
 	"slices"
 	"time"
 
@@ -103,16 +104,25 @@ func (n *lane) add(list []queue.Settlement, maxBytes int, done func([]queue.Stat
 	n.add(list[fit:], maxBytes, part(statuses[fit:]))
 }
 
-// fitSettlement returns an upper bound on the encoded size of a job's result. If the job's output would make that size
-// exceed maxBytes, fitSettlement first removes the output from s.
+// fitSettlement returns an upper bound on the encoded size of a job's result. If the job's output or its log of steps
+// would make that size exceed maxBytes, fitSettlement first removes that part from s.
 func fitSettlement(s *queue.Settlement, maxBytes int) int {
 	size := settlementBytes + len(s.Boot) + len(s.By) + len(s.Reason) + base64.StdEncoding.EncodedLen(len(s.Progress))
 	output := base64.StdEncoding.EncodedLen(len(s.Output))
 	if output > 0 && size+output > maxBytes {
 		s.Output, s.OutputDropped = "", true
+		output = 0
+	}
+	size += output
+	if s.StepLog == nil {
 		return size
 	}
-	return size + output
+	log, _ := json.Marshal(s.StepLog) // cannot fail: strings and times
+	if size+len(log) > maxBytes {
+		s.StepLog = nil
+		return size
+	}
+	return size + len(log)
 }
 
 // Settle sends settlements (job results, such as acks and nacks) to the leader, and retries until they are answered.

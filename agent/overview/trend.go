@@ -74,7 +74,7 @@ func (t tenant) row(all tally, window float64) api.TenantOverview {
 	c := t.sincePublish().overview(all, window)
 	return api.TenantOverview{
 		Key: t.Key, Paused: t.Paused, Plan: t.Plan, Waiting: c.Waiting, InFlight: t.InFlight, Retrying: t.Retrying, Weight: cmp.Or(t.weight, t.Weight),
-		PerSecond: c.PerSecond, Share: c.Share, Fair: c.Fair, Work: c.Work, CostLeft: t.CostLeft,
+		PerSecond: c.PerSecond, Share: c.Share, Fair: c.Fair, Work: c.Work, CostLeft: t.CostLeft, PausedJobs: t.PausedJobs,
 		WaitedSeconds: c.WaitedSeconds, LongestSeconds: c.LongestSeconds, OldestAgeSeconds: -1,
 	}
 }

@@ -219,6 +219,16 @@ func (o *holdsModel) endOne() {
 // checkReasons runs when a free worker has got no job.
 func (o *holdsModel) checkReasons() {
 	status := o.q.Numbers(o.now, 9)
+	paused := map[string]int{}
+	for _, b := range o.q.state.Back {
+		if b.Past.Pause != 0 && b.Final == "" && b.Until.After(o.now) {
+			paused[AddressOf(&o.q.def, b.Line).Key]++
+		}
+	}
+	o.require(status.Levels[0].Paused+status.Levels[1].Paused == paused["a"]+paused["b"]+paused["c"], "the paused jobs are counted", paused)
+	for _, k := range status.Keys {
+		o.require(k.Paused == paused[k.Key], "each tenant's paused jobs are counted", k.Key, paused)
+	}
 	doubtful := 0
 	for _, t := range o.q.tenants {
 		o.require(t.spare.Doubtful() <= t.inFlight(), "only running jobs are doubtful", t.key)

@@ -29,7 +29,7 @@ func (q *Queue) keyNumbers(key string, runnable int) KeyNumbers {
 	if q.unpool(key) != nil {
 		q.recount()
 	}
-	k := KeyNumbers{Key: key}
+	k := KeyNumbers{Key: key, Paused: int(q.pausedJobs.byKey[key])}
 	if counted := q.totals.unkeyed.byKey[key]; counted != nil {
 		k.Waiting, k.InFlight, k.Later = counted.waiting, counted.inFlight, counted.later
 		if q.accounts.get(key).Snoozed <= q.at {

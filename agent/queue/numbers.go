@@ -41,6 +41,7 @@ type LevelNumbers struct {
 	Waiting  int       `json:"waiting"`
 	InFlight int       `json:"in_flight"`
 	Later    int       `json:"later"`              // jobs that back off, or are about to become dead letters
+	Paused   int       `json:"paused,omitempty"`   // how many of the Later jobs have paused between their steps
 	Oldest   time.Time `json:"oldest,omitzero"`    // when the oldest waiting job was stored, if that is known
 	Runnable int       `json:"runnable,omitempty"` // jobs that could start now, given enough workers
 	Usage    *Usage    `json:"usage,omitempty"`
@@ -52,6 +53,7 @@ type KeyNumbers struct {
 	Waiting  int    `json:"waiting"`
 	InFlight int    `json:"in_flight"`
 	Later    int    `json:"later"`
+	Paused   int    `json:"paused,omitempty"` // as in [LevelNumbers]
 	Plan     string `json:"plan,omitempty"`
 	Runnable int    `json:"runnable,omitempty"`
 	Usage    *Usage `json:"usage,omitempty"`
@@ -77,6 +79,7 @@ func (q *Queue) Numbers(now time.Time, keys int) *Numbers {
 		}
 		counts := q.jobs.Level(level)
 		l := LevelNumbers{Waiting: q.waitingIn(level), InFlight: counts.InFlight(), Later: countLater(counts), Usage: q.usage.levels[level].read(q.at)}
+		l.Paused = q.pausedJobs.byLevel[level]
 		l.Runnable = max(min(q.runnableIn(level), capacity-runnable), 0)
 		runnable += l.Runnable
 		n.Levels = append(n.Levels, l)

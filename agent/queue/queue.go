@@ -37,17 +37,18 @@ type Queue struct {
 	settling      *Settlement // the argument of the call of Settle that is running, for the observer
 	omitIsolation bool        // see JournalIsolation
 
-	keyed     bool // the queue tracks tenants separately; see needsKeys
-	serial    bool // a job that is running or backing off holds up the rest of its share
-	sched     *scheduler
-	isolation isolation
-	resumes   resumeLanes
-	storage   storageHolds
-	spare     spareSlots
-	roomWaits roomWaits
-	totals    tenantTotals
-	usage     meters
-	handovers []handover // see GiveWay
+	keyed      bool // the queue tracks tenants separately; see needsKeys
+	serial     bool // a job that is running or backing off holds up the rest of its share
+	sched      *scheduler
+	isolation  isolation
+	resumes    resumeLanes
+	storage    storageHolds
+	spare      spareSlots
+	pausedJobs pauseCount
+	roomWaits  roomWaits
+	totals     tenantTotals
+	usage      meters
+	handovers  []handover // see GiveWay
 
 	backlog       *backlog.Backlog
 	rereads       rereads
@@ -99,6 +100,7 @@ func NewAssigned(def config.Queue, state *journal.State, now time.Time, assigned
 	q.storage.tenants, q.longErrors = map[string]*storageHold{}, map[uint64]string{}
 	q.spare.rule = spare.Resume(state.Sharing)
 	q.jobs = jobs.New(state, host{q})
+	q.jobs.OnPause = q.countPaused
 	q.delayed = delayed.New(state, idHost{q})
 	q.ids = ids.New(state, q.delayed, idHost{q})
 	q.sources = sources.NewTable(state, func(op journal.Op) { q.effects.Ops = append(q.effects.Ops, op) })

@@ -53,6 +53,8 @@ type Settlement struct {
 	// too large to keep.
 	Output        api.JSON
 	OutputDropped bool
+	// StepLog lists the steps of a job that is acked, for the queue's history. It is nil if the job has none.
+	StepLog *api.StepLog
 	// Fence is the single active consumer's fencing token from when the job was taken. It is 0 if the agent knows only
 	// the delivery's token. That token is a sufficient check, because a new lease epoch takes all running jobs back.
 	Fence uint64

@@ -120,7 +120,7 @@ func (q *Queue) resetJobs() {
 	q.sched = newScheduler(&q.def, &q.pooled)
 	q.isolation.reset(q.def.Levels, q.sched)
 	q.resumes.reset(q.def.Levels)
-	q.totals = newTenantTotals(q.def.Levels)
+	q.totals, q.pausedJobs = newTenantTotals(q.def.Levels), newPauseCount(q.def.Levels)
 	q.usage.reset(q.at, q.def.Levels)
 	q.accounts.reset(q.keyed)
 	q.jobs.Reset(q.def.Levels)

@@ -77,14 +77,14 @@ func (x *exchange) handleListJobs() (any, error) {
 		Max:     x.query.integer("max", 1, api.MaxJobsPage, 0),
 		Wait:    x.query.duration("wait", 0, maxWait, 0),
 		Payload: x.query.flag("payload"),
-		Retries: x.query.flag("retries"),
+		Retries: x.query.flag("retries"), WithoutPaused: x.query.flag("without_paused"),
 	}
 	if q.State == "canceled" {
 		q.State = api.JobCancelled
 	}
 	switch {
-	case q.State != "" && !q.State.Valid():
-		states := strings.ReplaceAll(strings.Trim(fmt.Sprint(api.JobStates()), "[]"), " ", ", ")
+	case q.State != "" && q.State != api.JobPaused && !q.State.Valid():
+		states := strings.ReplaceAll(strings.Trim(fmt.Sprint(append(api.JobStates(), api.JobPaused)), "[]"), " ", ", ")
 		return nil, badRequest("state=%.64q is not a job state: use one of %s", x.query.Get("state"), states)
 	case q.Wait > 0 && (q.ID == "" || q.State != ""):
 		return nil, badRequest("the wait parameter needs an id, and cannot be combined with the state parameter. To wait for a job to end, give its id and leave out the state")

@@ -235,7 +235,8 @@ func (q *queue) jobs(_ http.ResponseWriter, r *http.Request, _ []string) (any, *
 	if query.Has("id") {
 		query.Set("id", textproto.TrimString(query.Get("id")))
 	}
-	if state := api.JobState(query.Get("state")); state != "" && !state.Valid() {
+	state := api.JobState(query.Get("state"))
+	if state != "" && state != api.JobPaused && !state.Valid() {
 		return nil, badRequest(fmt.Errorf("state=%q is not a job state: use one of %v", state, api.JobStates()))
 	}
 	from, err := strconv.Atoi(cmp.Or(query.Get("after"), "0"))
@@ -243,8 +244,9 @@ func (q *queue) jobs(_ http.ResponseWriter, r *http.Request, _ []string) (any, *
 		return nil, badRequest(errors.New(`the after parameter is not a cursor of this list: pass the "next" value from the previous page`))
 	}
 	found := q.find(r, func(j api.Job) bool {
-		return matchesFilter(query, "id", j.ID) && matchesFilter(query, "key", j.Key) && matchesFilter(query, "state", string(j.State)) &&
-			matchesFilter(query, "kind", j.Kind) && (j.Retry || query.Get("retries") != "true")
+		return matchesFilter(query, "id", j.ID) && matchesFilter(query, "key", j.Key) && state.Selects(&j) &&
+			matchesFilter(query, "kind", j.Kind) && (j.Retry || query.Get("retries") != "true") &&
+			(j.ShownState() != api.JobPaused || query.Get("without_paused") != "true")
 	})
 	if query.Has("id") {
 		slices.Reverse(found)

@@ -32,8 +32,9 @@ type settleExtra struct {
 	Stop       queue.Stop    `json:"stop,omitempty"`
 	Failed     bool          `json:"failed,omitempty"`
 	// Output travels as base64, so that its size is predictable and no content can make the request unreadable.
-	Output        []byte `json:"output,omitempty"`
-	OutputDropped bool   `json:"dropped,omitempty"`
+	Output        []byte       `json:"output,omitempty"`
+	OutputDropped bool         `json:"dropped,omitempty"`
+	StepLog       *api.StepLog `json:"step_log,omitempty"`
 
 	Pause    journal.Pause `json:"pause,omitempty"`
 	Room     journal.Room  `json:"room,omitempty"`
@@ -76,14 +77,14 @@ func requestJSON(r *leader.Request) []byte {
 		e := settleExtra{Row: uint(i), WholeKey: s.WholeKey, WholeQueue: s.WholeQueue, Cost: s.Cost, Output: []byte(s.Output), OutputDropped: s.OutputDropped}
 		e.Crashed, e.Witness, e.Stop, e.Failed = s.Crashed, s.Witness, s.Stop, s.Failed
 		e.Pause, e.NoWork, e.Progress = s.Pause, s.NoWork, []byte(s.Progress)
-		e.Room = s.Room
+		e.Room, e.StepLog = s.Room, s.StepLog
 		if s.Pause != 0 && s.Cost == nil {
 			e.Cost, e.NoCost = new(int64), true
 		}
 		if compatibleResult(s.Result) != s.Result {
 			e.Result = s.Result
 		}
-		if e.Result != "" || s.Cost != nil || s.Crashed || s.Failed || s.Stop != 0 || s.Output != "" || s.OutputDropped {
+		if e.Result != "" || s.Cost != nil || s.Crashed || s.Failed || s.Stop != 0 || s.Output != "" || s.OutputDropped || s.StepLog != nil {
 			x.Settle = append(x.Settle, e)
 		}
 	}
@@ -141,7 +142,7 @@ func (x *extras) completeRequest(r *leader.Request) error {
 		s.WholeKey, s.Cost, s.Crashed, s.Witness, s.Stop = e.WholeKey, e.Cost, e.Crashed, e.Witness, e.Stop
 		s.WholeQueue, s.Failed = e.WholeQueue, e.Failed
 		s.Pause, s.NoWork, s.Progress = e.Pause, e.NoWork, api.JSON(e.Progress)
-		s.Room = e.Room
+		s.Room, s.StepLog = e.Room, e.StepLog
 		if e.NoCost {
 			s.Cost = nil
 		}

@@ -67,9 +67,15 @@ export const runningTime = (work) => (work?.measured ? span(work.run_seconds) : 
 /** @type {(part: Queue | Level) => string} */
 export const oldest = (part) => (part.waiting ? span(part.oldest_age_seconds) : '–');
 /** @type {(part: Queue | Level | Tenant) => number} */
-const retrying = (part) => ('levels' in part ? part.levels.reduce((sum, level) => sum + retrying(level), 0) : part.retrying ?? 0);
-/** The agent's "delayed" includes the jobs that wait for a retry. The page shows each job in one state only. @type {(part: Queue | Level) => number} */
-export const delayed = (part) => part.delayed - retrying(part);
+export const pausedJobs = (part) => ('levels' in part ? part.levels.reduce((sum, level) => sum + pausedJobs(level), 0) : part.paused_jobs ?? 0);
+/** The agent's "retrying" includes the paused jobs. The page shows each job in one state only. @type {(part: Queue | Level | Tenant) => number} */
+export const retrying = (part) => ('levels' in part ? part.levels.reduce((sum, level) => sum + retrying(level), 0) : (part.retrying ?? 0) - pausedJobs(part));
+/** The agent's "delayed" includes both. @type {(part: Queue | Level) => number} */
+export const delayed = (part) => part.delayed - retrying(part) - pausedJobs(part);
+/** The column of paused jobs, if any row has one. @type {<T extends Queue | Level | Tenant>(rows: T[]) => Column<T>[]} */
+export const pausedColumn = (rows) => (rows.some(pausedJobs) ? [{ name: 'Paused', kind: 'num.minor', sort: pausedJobs, cell: (part) => count(pausedJobs(part)) }] : []);
+/** The tile of paused jobs, if there are any. @type {(part: Queue | Tenant) => Record<string, string>} */
+export const pausedTile = (part) => Object.fromEntries(pausedJobs(part) ? [['Paused', count(pausedJobs(part))]] : []);
 /** @type {(part: Queue | Level | Tenant) => number} */
 export const delayedRetries = (part) => ('levels' in part ? part.levels.reduce((sum, level) => sum + delayedRetries(level), 0) : part.delayed_retries ?? 0);
 

@@ -3,7 +3,7 @@
 /** @import { Spec } from './chart.js' */
 import { Chart } from './chart.js';
 import { lastHour } from './data.js';
-import { card } from './parts.js';
+import { card, pausedJobs, retrying } from './parts.js';
 import { count, keyName, percent, rate, short, span } from './words.js';
 
 const KEPT_SECONDS = 180;
@@ -142,7 +142,8 @@ export function tenantCharts(queue, key) {
       series: [
         { label: 'waiting', colour: '--t0', values: rows.map((row) => row?.waiting ?? null) },
         { label: 'running', colour: '--t2', values: rows.map((row) => row?.in_flight ?? null) },
-        { label: 'retrying', colour: '--t1', values: rows.map((row) => (row ? row.retrying ?? 0 : null)) },
+        { label: 'retrying', colour: '--t1', values: rows.map((row) => (row ? retrying(row) : null)) },
+        { label: 'paused', colour: '--t3', values: rows.map((row) => (row ? pausedJobs(row) : null)) },
       ],
     }),
     chart('The wait counts from the publish, so it includes retries.', {

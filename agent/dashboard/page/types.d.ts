@@ -10,7 +10,7 @@ interface Figures { waiting: number; delivered_per_second: number; oldest_age_se
 interface Shares extends Figures { share: number; fair_share: number; waited_seconds: number; longest_wait_seconds: number }
 
 export interface Tenant extends Shares {
-  key: string; noisy: boolean; paused?: boolean; plan?: string; weight: number; in_flight: number; retrying?: number; cost_left?: number;
+  key: string; noisy: boolean; paused?: boolean; plan?: string; weight: number; in_flight: number; retrying?: number; paused_jobs?: number; cost_left?: number;
   delayed_retries?: number;
 }
 export interface Budget { name: string; limit: number; per: string; most: number; left: number; full_at?: string }
@@ -29,7 +29,7 @@ export interface Worker {
   host?: string; pid?: number; no_session?: boolean; connected_seconds: number; slots: number; running: number; acks: number; failures: number; jobs: WorkerJob[];
 }
 export interface Tenants extends Shares { tenants: number; deliveries: number }
-export interface Level extends Figures { priority: number; name?: string; in_flight: number; delayed: number; retrying?: number; delayed_retries?: number; usage?: { failed: number } }
+export interface Level extends Figures { priority: number; name?: string; in_flight: number; delayed: number; retrying?: number; paused_jobs?: number; delayed_retries?: number; usage?: { failed: number } }
 export interface DeadLetter { queue: string; seq: number; id?: string; kind?: string; key: string; reason: string; last_error: string; died_at: string }
 export interface DeadPage { dead: DeadLetter[]; next?: string }
 export interface DeadGroup { id: string; kind: string; error: string; pattern?: string; count: number; tenants: number; keys: string[]; first_at: string; last_at: string }
@@ -65,6 +65,7 @@ export interface Job {
   ahead?: number; held_back?: HeldBack; progress?: unknown; output?: unknown; output_dropped?: boolean; snooze_reason?: string;
   paused?: string; paused_until?: string;
   place?: number; expected_at?: string; at_least?: boolean; steps?: { name: string; at: string; cost?: number; signal?: boolean }[];
+  step_log?: { steps: { name: string; at: string; signal?: boolean; timed_out?: boolean }[]; earlier?: number };
   waiting_for?: { name: string; until: string }[];
 }
 export interface JobPage { jobs: Job[]; next?: string; note?: string; withheld?: boolean; letter_gone?: boolean }

@@ -24,15 +24,12 @@ func printJobDetails(w io.Writer, list *api.JobList) {
 	}
 }
 
-// formatState returns the job's state for people. A job that has paused between its steps is not retrying anything.
-func formatState(j *api.Job) string {
-	switch {
-	case j.Paused == api.PauseSleep && j.State == api.JobRetrying:
-		return "sleeping"
-	case j.Paused != "":
-		return "paused"
+// describeState returns the job's state, and says if a paused job sleeps.
+func describeState(j *api.Job) string {
+	if j.ShownState() == api.JobPaused && j.Paused == api.PauseSleep {
+		return "paused (sleeping)"
 	}
-	return string(j.State)
+	return string(j.ShownState())
 }
 
 // formatRetryOf names the job that a framework's retry repeats. It returns "" for any other job.
@@ -78,7 +75,7 @@ func printJob(w io.Writer, j *api.Job) {
 	line("lock", formatLock(j.Lock, j.LockLimit))
 	line("tenant", keyName(j.Key))
 	line("level", strconv.Itoa(j.Priority))
-	line("state", formatState(j))
+	line("state", describeState(j))
 	line("retry of", formatRetryOf(j))
 	line("  error", j.RetryError)
 	line("paused", formatPause(j))
@@ -132,11 +129,30 @@ func printSteps(line func(name, value string), j *api.Job) {
 		}
 		line("  value", string(step.Value))
 	}
+	if j.StepLog != nil {
+		printStepLog(line, j.StepLog)
+	}
 	if j.StepsCost > 0 {
 		line("steps cost", strconv.FormatInt(j.StepsCost, 10))
 	}
 	for _, wait := range j.WaitingFor {
 		line("waits for", printable(wait.Name)+" until "+formatTime(wait.Until))
+	}
+}
+
+// printStepLog passes the steps and signals of a job that is done to the function that prints a line.
+func printStepLog(line func(name, value string), log *api.StepLog) {
+	if log.Earlier > 0 {
+		line("steps", strconv.Itoa(log.Earlier)+" earlier ones are not listed")
+	}
+	for _, step := range log.Steps {
+		label := "step"
+		if step.TimedOut {
+			label = "no signal"
+		} else if step.Signal {
+			label = "signal"
+		}
+		line(label, formatTime(step.At)+" "+printable(step.Name))
 	}
 }
 

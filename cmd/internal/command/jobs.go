@@ -164,8 +164,10 @@ func (a *app) jobsCommand() *cobra.Command {
 		Long: `List a queue's jobs, a page at a time. Unfinished jobs and dead letters are listed oldest first.
 Ended jobs come from the queue's history, and are listed newest first.
 
-A job's state is one of: delayed, waiting, running, retrying, dead. If the queue keeps a history,
-you can also list these states: done, cancelled, expired, evicted, purged, replaced.
+A job's state is one of: delayed, waiting, running, retrying, paused, dead. A paused job sleeps
+between its steps, or waits for a signal. --state retrying lists paused jobs too, because that is
+their state in the API. If the queue keeps a history, you can also list these states: done,
+cancelled, expired, evicted, purged, replaced.
 
 A retry by Celery or Active Job is a new job, which is delayed until it is due. The list marks it as
 a retry, and shows the error that caused it if the queue keeps a history.`,
@@ -200,7 +202,7 @@ func printJobs(w io.Writer, list *api.JobList) {
 		if !j.EnqueuedAt.IsZero() {
 			age = formatSeconds(time.Since(j.EnqueuedAt).Seconds())
 		}
-		t.row(formatSeq(j), formatState(j), j.Priority, keyName(j.Key), cmp.Or(j.ID, "-"), cmp.Or(j.Kind, "-"), cmp.Or(j.Lock, "-"),
+		t.row(formatSeq(j), j.ShownState(), j.Priority, keyName(j.Key), cmp.Or(j.ID, "-"), cmp.Or(j.Kind, "-"), cmp.Or(j.Lock, "-"),
 			j.Attempt, age, truncate(jobDetail(j), detailWidth))
 	}
 	t.flush()

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -44,17 +45,18 @@ func (a *app) queuesCommand() *cobra.Command {
 }
 
 func printQueues(w io.Writer, list *api.QueueList) {
-	t := newTable(w, "QUEUE", "LEVELS", "WAITING", "IN FLIGHT", "DELAYED", "DEAD", "SIZE")
+	more := retryColumns(slices.ContainsFunc(list.Queues, func(q api.QueueSummary) bool { return q.Retrying > 0 }))
+	t := newTable(w, more.fit("QUEUE", "LEVELS", "WAITING", "IN FLIGHT", "DELAYED", "DEAD", "SIZE", "RETRYING", "PAUSED")...)
 	for _, q := range list.Queues {
 		name := q.Name
 		if q.Paused {
 			name += " (paused)"
 		}
 		if q.Unknown {
-			t.row(name, q.Levels, "?", "?", "?", "?", "?")
+			t.row(more.fit(name, q.Levels, "?", "?", "?", "?", "?", "?", "?")...)
 			continue
 		}
-		t.row(name, q.Levels, q.Waiting, q.InFlight, q.Delayed, q.Dead, formatSize(q.Bytes))
+		t.row(more.fit(name, q.Levels, q.Waiting, q.InFlight, q.Delayed-q.Retrying, q.Dead, formatSize(q.Bytes), q.Retrying-q.PausedJobs, q.PausedJobs)...)
 	}
 	t.flush()
 	for _, q := range list.Queues {
@@ -70,9 +72,28 @@ func printQueues(w io.Writer, list *api.QueueList) {
 	}
 }
 
+// retryColumns says whether a table ends with the columns RETRYING and PAUSED. It does only if they count any job.
+type retryColumns bool
+
+// fit returns the cells of a row that the table shows.
+func (shown retryColumns) fit(cells ...any) []any {
+	if shown {
+		return cells
+	}
+	return cells[:len(cells)-2]
+}
+
+// countIfAny returns a further item for a list of job counts, such as ", 2 paused". It returns "" if n is 0.
+func countIfAny(n uint64, state string) string {
+	if n == 0 {
+		return ""
+	}
+	return fmt.Sprintf(", %d %s", n, state)
+}
+
 func printQueue(w io.Writer, q *api.QueueStatus) {
-	fmt.Fprintf(w, "queue %s: %d waiting, %d in flight, %d delayed, %d dead, %s",
-		printable(q.Name), q.Waiting, q.InFlight, q.Delayed, q.Dead, formatSize(q.Bytes))
+	fmt.Fprintf(w, "queue %s: %d waiting, %d in flight, %d delayed%s%s, %d dead, %s", printable(q.Name), q.Waiting, q.InFlight, q.Delayed-q.Retrying,
+		countIfAny(q.Retrying-q.PausedJobs, "retrying"), countIfAny(q.PausedJobs, "paused"), q.Dead, formatSize(q.Bytes))
 	if q.Waiting > 0 {
 		fmt.Fprintf(w, ", the oldest has waited %s", formatSeconds(q.OldestAgeSeconds))
 	}
@@ -99,13 +120,14 @@ func printQueue(w io.Writer, q *api.QueueStatus) {
 		fmt.Fprintf(w, "advice: %s\n", printable(q.Advice))
 	}
 	fmt.Fprintln(w)
-	t := newTable(w, "LEVEL", "NAME", "WAITING", "IN FLIGHT", "DELAYED", "OLDEST")
+	more := retryColumns(q.Retrying > 0)
+	t := newTable(w, more.fit("LEVEL", "NAME", "WAITING", "IN FLIGHT", "DELAYED", "OLDEST", "RETRYING", "PAUSED")...)
 	for _, l := range q.LevelStats {
 		oldest := "-"
 		if l.Waiting > 0 {
 			oldest = formatSeconds(l.OldestAgeSeconds)
 		}
-		t.row(l.Priority, l.Name, l.Waiting, l.InFlight, l.Delayed, oldest)
+		t.row(more.fit(l.Priority, l.Name, l.Waiting, l.InFlight, l.Delayed-l.Retrying, oldest, l.Retrying-l.PausedJobs, l.PausedJobs)...)
 	}
 	t.flush()
 	printKeys(w, q)

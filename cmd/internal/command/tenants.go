@@ -47,7 +47,8 @@ func printTenant(w io.Writer, t *api.Tenant) {
 		line("plan", "%s, %s", t.Plan, planSource(&api.KeyPlan{From: t.PlanFrom}))
 	}
 	line("weight", "%v, %s", t.Weight, weightSource(&api.KeyWeight{From: t.From, Plan: t.Plan}))
-	line("jobs", "%d waiting, %d running, %d retrying, %d delayed, %d dead", t.Waiting, t.InFlight, t.Retrying, t.Delayed, t.Dead)
+	line("jobs", "%d waiting, %d running, %d retrying, %d delayed, %d dead%s",
+		t.Waiting, t.InFlight, t.Retrying-t.PausedJobs, t.Delayed, t.Dead, countIfAny(t.PausedJobs, "paused"))
 	if t.InFlightLimit > 0 {
 		line("in_flight", "%d of %d in use", t.InFlight, t.InFlightLimit)
 	}

@@ -22,8 +22,8 @@ type table struct {
 
 // tables lists the views in the order of the number keys that select them.
 var tables = []table{
-	{"queues", []string{"QUEUE", "WAITING", "IN FLIGHT", "DELAYED", "DEAD", "/S", "OLDEST", "TENANTS", "NOISY", "QUIET WAITED", "NOISY WAITED", "FAILED", "RAN"}, perQueue(queueRow)},
-	{"levels", []string{"QUEUE", "LEVEL", "NAME", "WAITING", "IN FLIGHT", "DELAYED", "/S", "OLDEST"}, perQueue(levelRows)},
+	{"queues", []string{"QUEUE", "WAITING", "IN FLIGHT", "RETRYING", "PAUSED", "DELAYED", "DEAD", "/S", "OLDEST", "TENANTS", "NOISY", "QUIET WAITED", "NOISY WAITED", "FAILED", "RAN"}, perQueue(queueRow)},
+	{"levels", []string{"QUEUE", "LEVEL", "NAME", "WAITING", "IN FLIGHT", "RETRYING", "PAUSED", "DELAYED", "/S", "OLDEST"}, perQueue(levelRows)},
 	{"tenants", []string{"QUEUE", "TENANT", "WAITING", "IN FLIGHT", "WEIGHT", "/S", "SHARE", "FAIR", "WAITED", "LONGEST", "OLDEST", "TIME", "FAILED", "RAN"}, perQueue(tenantRows)},
 	{"capsules", []string{"CAPSULE", "QUEUE", "IN FLIGHT", "OF", "CREDIT", "DELIVERED", "NOW"}, perCapsule(capsuleRow)},
 	{"leases", []string{"QUEUE", "HOLDER", "FENCE", "FOR", "CAPSULE", "PART"}, perCapsule(leaseRow)},
@@ -110,7 +110,8 @@ func suffixIf(condition bool, text string) string {
 func queueRow(q *api.QueueOverview) []row {
 	name := cell{text: nameCell(q.Name).text + suffixIf(q.Paused, "paused") + suffixIf(atLimit(q, nil), "limited")}
 	return []row{{
-		name, numberCell(q.Waiting), numberCell(q.InFlight), numberCell(q.Delayed), numberCell(q.Dead),
+		name, numberCell(q.Waiting), numberCell(q.InFlight), numberCell(q.Retrying - q.PausedJobs), numberCell(q.PausedJobs),
+		numberCell(q.Delayed - q.Retrying), numberCell(q.Dead),
 		rateCell(q.DeliveredPerSecond), durationCell(q.OldestAgeSeconds, q.Waiting+q.InFlight > 0), numberCell(q.TenantsActive), numberCell(q.Noisy.Tenants),
 		durationCell(q.Quiet.WaitedSeconds, q.Quiet.Deliveries > 0), durationCell(q.Noisy.WaitedSeconds, q.Noisy.Deliveries > 0),
 		failureRateCell(q.Work), runTimeCell(q.Work),
@@ -120,7 +121,8 @@ func queueRow(q *api.QueueOverview) []row {
 func levelRows(q *api.QueueOverview) (rows []row) {
 	for _, l := range q.LevelStats {
 		rows = append(rows, row{
-			nameCell(q.Name), numberCell(l.Priority), nameCell(l.Name), numberCell(l.Waiting), numberCell(l.InFlight), numberCell(l.Delayed), rateCell(l.DeliveredPerSecond),
+			nameCell(q.Name), numberCell(l.Priority), nameCell(l.Name), numberCell(l.Waiting), numberCell(l.InFlight),
+			numberCell(l.Retrying - l.PausedJobs), numberCell(l.PausedJobs), numberCell(l.Delayed - l.Retrying), rateCell(l.DeliveredPerSecond),
 			durationCell(l.OldestAgeSeconds, l.Waiting+l.InFlight > 0),
 		})
 	}

@@ -70,3 +70,37 @@ func TestAJobShowsItsStepsAndEstimates(t *testing.T) {
 	b.reads(".verdict", "Waiting for the signal “<b>ok” until")
 	b.clean(a)
 }
+
+func TestAPausedJobHasOneNameAndKeepsItsStepsWhenItIsDone(t *testing.T) {
+	const tenant = "customer-3f2504e0-4f89-41d3-9a0c-0305e82c3301"
+	a := startAgentWith(t, "reports-1", fmt.Sprintf("{embedded: {store_dir: %q}}", t.TempDir()), strings.Replace(queuesWithSteps, "steps: true", "steps: true, history: 1h", 1))
+	a.publish("reports", tenant, 0, 30)
+	done, sleeping := a.takeReport(), a.takeReport()
+	a.putStep(done, "<i>plan</i>", `"secret"`)
+	a.post(done+"/signals/review/wait", url.Values{"timeout": {"0s"}})
+	a.post(done+"/ack", nil)
+	a.post(sleeping+"/snooze", url.Values{"delay": {"1h"}, "pause": {"sleep"}})
+	a.post(a.takeReport()+"/nack", url.Values{"delay": {"1h"}})
+
+	b := open(t, a, "light")
+	b.visit(a.link())
+	b.resize(1280)
+	b.show(a, "/queues/reports")
+	b.until("one retrying and one paused job", `/Retrying\s+1\s+Paused\s+1\s+Delayed\s+0/.test(document.body.innerText)`)
+	b.until("the tenant's button within its card", `(() => {
+		const button = document.querySelector('tr[data-key] button');
+		return button && button.getBoundingClientRect().right <= button.closest('table').parentElement.getBoundingClientRect().right;
+	})()`)
+	b.legible("paused-queue")
+	for _, state := range []string{"paused", "retrying"} {
+		b.show(a, "/queues/reports/jobs?state="+state)
+		b.until("one "+state+" job", `[...document.querySelectorAll('tbody .badge')].map((badge) => badge.innerText).join() === '`+state+`'`)
+	}
+	b.show(a, fmt.Sprint("/queues/reports/jobs/", b.firstSeq("queue=reports&state=done")))
+	b.reads("[data-row=Steps] li:first-child", "<i>plan</i>")
+	b.reads("[data-row=Steps] li:last-child", "No signal review")
+	if shown := b.text("document.body.innerText"); strings.Contains(shown, "secret") {
+		t.Errorf("the job's page shows %s", shown)
+	}
+	b.legible("step-log")
+}

@@ -9,17 +9,18 @@ import { table } from '../table.js';
 import { short, visible } from '../words.js';
 
 /** What a list shows unless its address names a state, in this order. */
-const UNFINISHED = ['running', 'waiting', 'retrying', 'delayed'];
+const UNFINISHED = ['running', 'waiting', 'retrying', 'paused', 'delayed'];
 
 /** The states of a job, with their colours. @type {Record<string, string>} */
 export const TONES = {
-  delayed: '', waiting: '', running: 'busy', retrying: 'warn', done: 'good', dead: 'bad', cancelled: '', expired: '', evicted: '', purged: '', replaced: '',
+  delayed: '', waiting: '', running: 'busy', retrying: 'warn', paused: '', done: 'good', dead: 'bad',
+  cancelled: '', expired: '', evicted: '', purged: '', replaced: '',
 };
 
-/** @type {(job: Job) => HTMLElement} */
+/** The API calls a job "retrying" while it is paused between its steps. @type {(job: Job) => HTMLElement} */
 function stateBadge(job) {
-  if (!job.paused) return badge(job.state, TONES[job.state]);
-  return badge(job.paused === 'sleep' && job.state === 'retrying' ? 'sleeping' : 'paused', '');
+  const state = job.paused && job.state === 'retrying' ? 'paused' : job.state;
+  return badge(state, TONES[state]);
 }
 /** @type {(job: Job) => Child[]} */
 export const stateBadges = (job) => [stateBadge(job), job.retry && badge('retry', 'warn')];

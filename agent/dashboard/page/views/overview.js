@@ -3,7 +3,10 @@
 import { openDead } from '../acts.js';
 import { h } from '../dom.js';
 import { jobLink, queueLink, queueURL, tenantLink } from '../links.js';
-import { between, button, card, delayed, donePerSecond, failingNotice, failureRate, oldest, queueBadges, retryingColumn, runningTime, tiles } from '../parts.js';
+import {
+  between, button, card, delayed, donePerSecond, failingNotice, failureRate, oldest, pausedColumn, queueBadges, retryingColumn,
+  runningTime, tiles,
+} from '../parts.js';
 import { figure, table } from '../table.js';
 import { count, rate, span } from '../words.js';
 import { verdicts } from './diagnosis.js';
@@ -18,6 +21,7 @@ const queueTable = ({ queues, at }) => table('queues', queues, [
   figure('Waiting', (q) => q.waiting, count),
   figure('Running', (q) => q.in_flight, count),
   retryingColumn((q) => q),
+  ...pausedColumn(queues),
   figure('Delayed', delayed, count, 'minor'),
   figure('Started/s', (q) => q.delivered_per_second, rate, 'minor'),
   figure('Done/s', donePerSecond, rate),

@@ -4,8 +4,8 @@ import { changeQueue } from '../acts.js';
 import { h } from '../dom.js';
 import { queueURL } from '../links.js';
 import {
-  badge, button, card, delayed, facts, failingNotice, failureRate, heading, levelName, notice, oldest, outcomes, pauseNotice, queueBadges,
-  retryingColumn, retryingFigure, runningTime, tab, tiles,
+  badge, button, card, delayed, facts, failingNotice, failureRate, heading, levelName, notice, oldest, outcomes, pausedColumn, pausedTile,
+  pauseNotice, queueBadges, retryingColumn, retryingFigure, runningTime, tab, tiles,
 } from '../parts.js';
 import { figure, table } from '../table.js';
 import { hourCharts, shareChart, waitChart } from '../trends.js';
@@ -52,6 +52,7 @@ function levelTable(queue) {
     figure('Waiting', (l) => l.waiting, count),
     figure('Running', (l) => l.in_flight, count),
     retryingColumn(() => queue),
+    ...pausedColumn(shown),
     figure('Delayed', delayed, count, 'minor'),
     figure('Started/s', (l) => l.delivered_per_second, rate, 'minor'),
     { name: 'Oldest', kind: 'num', cell: oldest },
@@ -77,6 +78,7 @@ export const queueView = (overview, queue) => ({
       Waiting: count(queue.waiting),
       Running: count(queue.in_flight),
       Retrying: retryingFigure(queue, queue),
+      ...pausedTile(queue),
       Delayed: count(delayed(queue)),
       'Started/s': rate(queue.delivered_per_second),
       ...outcomes(queue, queue.work),

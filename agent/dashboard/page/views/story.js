@@ -84,6 +84,11 @@ export const storedSteps = ({ steps = [] }) => h('ol.timeline', {},
   ...steps.map(({ name, at, cost, signal }) => h(`li.${TONES.done}`, {}, h('div', {},
     h('span', {}, signal && 'Wait for ', h('bdi', {}, visible(name)), cost !== undefined && `, cost ${cost}`), timestamp(at)))));
 
+/** Lists the steps and signals of a job that is done. @type {(log: NonNullable<Job['step_log']>) => HTMLElement} */
+export const loggedSteps = ({ steps }) => h('ol.timeline', {},
+  ...steps.map(({ name, at, signal, timed_out: timedOut }) => h(`li.${timedOut ? TONES.retrying : TONES.done}`, {}, h('div', {},
+    h('span', {}, signal && (timedOut ? 'No signal ' : 'Signal '), h('bdi', {}, visible(name))), timestamp(at)))));
+
 /** @type {(tone: string, title: string, time?: string, ...body: Child[]) => HTMLElement} */
 const step = (tone, title, time, ...body) => h(`li.${tone}`, {},
   h('div', {}, h('b', {}, title), time && timestamp(time)), ...body);

@@ -6,7 +6,8 @@ import { findProfile, findTenant } from '../data.js';
 import { h } from '../dom.js';
 import { queueLink, tenantLink } from '../links.js';
 import {
-  badge, button, card, donePerSecond, empty, failureRate, heading, notice, outcomes, pauseNotice, retryingColumn, retryingFigure, runningTime, showsCost, tiles,
+  badge, button, card, donePerSecond, empty, failureRate, heading, notice, outcomes, pausedColumn, pausedTile, pauseNotice,
+  retryingColumn, retryingFigure, runningTime, showsCost, tiles,
 } from '../parts.js';
 import { figure, table } from '../table.js';
 import { tenantCharts, tenantColour } from '../trends.js';
@@ -73,6 +74,7 @@ export function tenantTable(queue) {
     figure('Waiting', (t) => t.waiting, count),
     figure('Running', (t) => t.in_flight, count, 'minor'),
     retryingColumn(() => queue),
+    ...pausedColumn(queue.tenants),
     ...rateColumns(queue),
     { name: 'Worker time', kind: 'num', sort: (t) => t.work?.time_share ?? 0, cell: (t) => workerTime(queue, t) },
     { name: 'Failed', kind: 'num.minor', sort: (t) => t.work?.failure_rate ?? 0, cell: (t) => failureRate(t.work) },
@@ -89,6 +91,7 @@ const figures = (queue, tenant) => tiles({
   Waiting: count(tenant.waiting),
   Running: count(tenant.in_flight),
   Retrying: retryingFigure(queue, tenant),
+  ...pausedTile(tenant),
   'Started/s': rate(tenant.delivered_per_second),
   ...outcomes(queue, tenant.work),
   'Failure rate': failureRate(tenant.work),

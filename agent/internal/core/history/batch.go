@@ -41,10 +41,15 @@ type Entry struct {
 
 // Size estimates the entry's bytes in memory.
 func (e *Entry) Size() int {
-	const job, attempt = 300, 100
+	const job, attempt, step = 300, 100, 50
 	size := job + len(e.ID) + len(e.Lock) + len(e.Output)
 	for i := range e.Attempts {
 		size += attempt + len(e.Attempts[i].Error)
+	}
+	if e.StepLog != nil {
+		for _, s := range e.StepLog.Steps {
+			size += step + len(s.Name)
+		}
 	}
 	return size
 }
@@ -75,7 +80,7 @@ func Pack(term int64, entries []Entry, maxBytes int) Batch {
 }
 
 // appendFitted appends a job to b as JSON, in at most maxBytes. If the job is too large, it first truncates the error
-// messages, and then drops the output.
+// messages and drops the log of steps, and then drops the output.
 func appendFitted(b []byte, job *api.Job, maxBytes int) []byte {
 	if whole := appendJob(b, job); len(whole)-len(b) <= maxBytes {
 		return whole
@@ -89,8 +94,9 @@ func appendFitted(b []byte, job *api.Job, maxBytes int) []byte {
 	return appendJob(b, &shortened)
 }
 
-// Shortened returns a copy of job in which long error messages and an overlong id are truncated.
+// Shortened returns a copy of job in which long error messages and an overlong id are truncated. It has no log of steps.
 func Shortened(job api.Job) api.Job {
+	job.StepLog = nil
 	job.ID = Truncate(job.ID, jobindex.IDBytes)
 	job.Attempts = slices.Clone(job.Attempts)
 	for i := range job.Attempts {

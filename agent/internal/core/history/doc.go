@@ -1,7 +1,7 @@
 // Package history defines the storage format of a queue's job history, and an in-memory index over it.
 //
 // An entry is a job as the API shows it. There are two kinds. An end entry records the job's final state, its output,
-// and the attempts that the leader knew. A step entry records one attempt of a job that has not ended, so that the next
+// the log of its steps, and the attempts that the leader knew. A step entry records one attempt of a job that has not ended, so that the next
 // leader can report all attempts.
 //
 // Entries are stored in batches, with one message for each batch. The body has one line of JSON per entry. A header has

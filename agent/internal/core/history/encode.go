@@ -34,6 +34,10 @@ func appendJob(b []byte, j *api.Job) []byte {
 		b = appendAttempt(b, &j.Attempts[i])
 	}
 	b = append(b, ']')
+	if j.StepLog != nil {
+		log, _ := json.Marshal(j.StepLog) // cannot fail: strings and times
+		b = append(append(b, `,"step_log":`...), log...)
+	}
 	return append(appendOutput(b, j), "}\n"...)
 }
 

@@ -53,7 +53,7 @@ type Job struct {
 	Signalled      bool            // a signal may have been stored during this run
 	exemption      holds.Exemption // holds.NotExempt unless the job is ready
 	parked         bool            // see Table.Park
-	counted        bool            // see Table.StoredOn
+	counted        counted         // the counts outside the indexes that include it
 	Subject        string
 	Group          *Group
 	Since          journal.Instant  // when it started; for a waiting job, when it may start
@@ -62,6 +62,14 @@ type Job struct {
 	holder *holder         // the agent that runs it; nil unless it occupies a slot
 	due    journal.Instant // when its next backoff, timeout or TTL ends; 0 means never
 }
+
+// counted is a set of counts that include a job. They share a byte, because a leader can hold a million jobs.
+type counted uint8
+
+const (
+	countedAsStored counted = 1 << iota // see Table.StoredOn
+	countedAsPaused                     // see Table.OnPause
+)
 
 // Counts holds the number of jobs in each state and crash isolation mode.
 type Counts struct {

@@ -35,6 +35,10 @@ type Owner interface {
 // [Table.Reset].
 type Table struct {
 	Counts
+	// OnPause, unless it is nil, is called with 1 when a job begins to back off because it has paused between its steps,
+	// and with -1 when that ends. After a [Table.Reset], the owner must count from 0.
+	OnPause func(j *Job, n int)
+
 	state  *journal.State
 	owner  Owner
 	loader loader
@@ -107,7 +111,7 @@ type facts struct {
 	state                State
 	isolation            journal.Isolation
 	exemption            holds.Exemption
-	cancelled            bool
+	cancelled, paused    bool
 	subject, incarnation string
 	since, due           journal.Instant
 	expires              journal.Instant
@@ -136,7 +140,7 @@ func (t *Table) factsOf(now journal.Instant, seq uint64) facts {
 		}
 		f.due = f.expires
 		if f.since > now {
-			f.state, f.due = BackingOff, min(f.since, cmp.Or(f.expires, f.since))
+			f.state, f.due, f.paused = BackingOff, min(f.since, cmp.Or(f.expires, f.since)), b.Past.Pause != 0
 		} else {
 			f.exemption = ExemptionOf(b.Past)
 		}
@@ -162,6 +166,7 @@ func (t *Table) move(now journal.Instant, seq uint64) (was Job, is State) {
 		if j != nil {
 			delete(t.jobs, seq)
 			t.countStored(j, false)
+			t.countPaused(j, false)
 			t.owner.Moved(j.Subject, was.State, Finished)
 		}
 		return was, Finished
@@ -184,6 +189,7 @@ func (t *Table) move(now journal.Instant, seq uint64) (was Job, is State) {
 	}
 	t.link(j, f.incarnation)
 	t.countStored(j, !f.cancelled)
+	t.countPaused(j, f.paused)
 	t.owner.Moved(j.Subject, was.State, j.State)
 	return was, j.State
 }
@@ -192,7 +198,8 @@ func (t *Table) move(now journal.Instant, seq uint64) (was Job, is State) {
 // count otherwise. A job is never counted twice.
 func (t *Table) countStored(j *Job, counted bool) {
 	switch {
-	case counted == j.counted:
+	case counted == (j.counted&countedAsStored != 0):
+		return
 	case counted:
 		t.stored[j.Subject]++
 	case t.stored[j.Subject] == 1:
@@ -200,7 +207,20 @@ func (t *Table) countStored(j *Job, counted bool) {
 	default:
 		t.stored[j.Subject]--
 	}
-	j.counted = counted
+	j.counted ^= countedAsStored
+}
+
+// countPaused tells the owner if the job has begun or ceased to be paused.
+func (t *Table) countPaused(j *Job, paused bool) {
+	if paused == (j.counted&countedAsPaused != 0) || t.OnPause == nil {
+		return
+	}
+	j.counted ^= countedAsPaused
+	if paused {
+		t.OnPause(j, 1)
+	} else {
+		t.OnPause(j, -1)
+	}
 }
 
 // StoredOn returns the number of the table's jobs on a subject. It excludes cancelled jobs, which the journal counts as

@@ -194,6 +194,14 @@ func (f *Finder) Jobs(ctx context.Context, def config.Queue, q api.JobQuery) (*a
 			`after=%.64q is not a cursor of this list: pass the "next" value from the previous page, with the same filters`, q.After)}
 	}
 	query := tracker.Query{ID: q.ID, Key: q.Key, State: q.State, Kind: q.Kind, Retries: q.Retries, Max: cmp.Or(q.Max, defaultPage), After: after}
+	switch {
+	case q.State == api.JobPaused && q.WithoutPaused:
+		return &api.JobList{Jobs: []api.Job{}}, nil
+	case q.State == api.JobPaused:
+		query.State, query.Paused = api.JobRetrying, new(true)
+	case q.WithoutPaused:
+		query.Paused = new(false)
+	}
 	r, err := f.await(ctx, def.Name, query, q.Wait)
 	if err != nil {
 		return nil, err

@@ -96,6 +96,9 @@ func (t *Tracker) onEnded(c *queue.Transition) {
 	if op.Why == journal.Acked {
 		job.State = api.JobDone
 		t.attachOutput(&job, c.Settlement)
+		if c.Settlement != nil {
+			job.StepLog = c.Settlement.StepLog
+		}
 	}
 	dropped := t.recorder.dropped
 	t.record(history.Entry{Job: job})

@@ -138,14 +138,16 @@ func (s *search) unfinishedRows(after uint64) iter.Seq2[idkeeper.Place, bool] {
 }
 
 // tableRows yields the location of each of the given jobs. The second value is false if the job cannot match the query,
-// because it belongs to a different tenant or was postponed before its first attempt.
+// because of its tenant or its pause, or because it was postponed before its first attempt.
 func (s *search) tableRows(table iter.Seq[*jobs.Job]) iter.Seq2[idkeeper.Place, bool] {
 	state := s.q.State()
 	return func(yield func(idkeeper.Place, bool) bool) {
 		for job := range table {
 			back := state.Back[job.Seq]
 			line := cmp.Or(state.Out[job.Seq].Line, back.Line)
-			if !yield(idkeeper.Place{Seq: job.Seq}, !isPostponed(&back) && (s.Key == nil || *s.Key == queue.AddressOf(&s.def, line).Key)) {
+			wanted := !isPostponed(&back) && (s.Key == nil || *s.Key == queue.AddressOf(&s.def, line).Key) &&
+				(s.Paused == nil || *s.Paused == (back.Past.Pause != 0))
+			if !yield(idkeeper.Place{Seq: job.Seq}, wanted) {
 				return
 			}
 		}

@@ -24,6 +24,8 @@ type Query struct {
 	After Cursor       `json:"after,omitzero"`
 	// Retries restricts the query to a framework's retries.
 	Retries bool `json:"retries,omitempty"`
+	// Paused, unless it is nil, restricts the query to the jobs that are [api.JobPaused], or to all others.
+	Paused *bool `json:"paused,omitempty"`
 	// Watch requests a [Notice] when one of the jobs in the result ends.
 	Watch *Watch `json:"watch,omitempty"`
 	// Cancel makes a query by ID cancel the jobs instead of returning them.
@@ -45,10 +47,11 @@ type Query struct {
 	StoreFull bool `json:"store_full,omitempty"`
 }
 
-// MatchesNewerFilters reports whether job satisfies the query's filters by kind, by retry and by being unfinished.
+// MatchesNewerFilters reports whether job satisfies the query's filters by kind, by retry, by pause and by being unfinished.
 // Older leaders ignore those filters, so the asking agent applies them too.
 func (q *Query) MatchesNewerFilters(job *api.Job) bool {
-	return (q.Kind == "" || q.Kind == job.Kind) && (!q.Retries || names.IsRetryHandle(job.Delayed)) && !(q.Unfinished && job.State.Ended())
+	return (q.Kind == "" || q.Kind == job.Kind) && (!q.Retries || names.IsRetryHandle(job.Delayed)) && !(q.Unfinished && job.State.Ended()) &&
+		(q.Paused == nil || *q.Paused == (job.ShownState() == api.JobPaused))
 }
 
 // Selection says which delayed jobs to cancel. Handle, Key and ID are optional filters, and a job must match all that

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/broker"
 	"github.com/fairlead/fairlead/agent/broker/counters"
 	"github.com/fairlead/fairlead/agent/broker/logthrottle"
@@ -31,6 +32,9 @@ type Node struct {
 	Problems  *problems.Board
 	Book      *delivery.Book
 	Life      context.Context // cancelled when the background work must stop
+
+	// StepLog returns what a delivery knows of its job's steps, or nil. The agent sets it before Join.
+	StepLog func(*broker.Message) *api.StepLog
 
 	// Join sets these fields.
 	Started  time.Time

@@ -32,6 +32,9 @@ func (st settler) Queue(messages []*broker.Message, list []queue.Settlement, don
 		if settlement.Output != "" {
 			st.boundOutput(m, settlement)
 		}
+		if settlement.Result == queue.Ack && st.node.StepLog != nil {
+			settlement.StepLog = st.node.StepLog(m)
+		}
 	}
 	s.Leave(func(m *leader.Member) { m.Settle(list, done) })
 }

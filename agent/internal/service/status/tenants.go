@@ -28,7 +28,7 @@ func (rep *Reporter) WeightOf(def config.Queue, key, plan string) api.KeyWeight 
 func (rep *Reporter) KeyStat(def config.Queue, k queue.KeyNumbers) api.KeyStat {
 	w := rep.WeightOf(def, k.Key, k.Plan)
 	s := api.KeyStat{Key: k.Key, Waiting: uint64(max(k.Waiting, 0)), InFlight: uint64(k.InFlight), Plan: k.Plan, Weight: w.Weight, From: w.From}
-	s.Retrying, s.Runnable, s.Usage = uint64(k.Later), uint64(k.Runnable), k.Usage
+	s.Retrying, s.PausedJobs, s.Runnable, s.Usage = uint64(k.Later), uint64(k.Paused), uint64(k.Runnable), k.Usage
 	if s.CostLeft = k.CostLeft; w.From == api.WeightMessages && k.Weight > 0 && def.FairShare.Enabled {
 		s.Weight = float64(k.Weight) / 1000
 	}

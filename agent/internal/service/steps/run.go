@@ -36,8 +36,9 @@ type run struct {
 	hadOpenWait  atomic.Bool   // the job was waiting for a signal when its steps were last loaded
 	awaitedSweep atomic.Uint64 // see stream.withRoom
 
-	mu    sync.Mutex
-	sizes map[string]int // of the values that are stored or being written, by stepstore.IDOf; nil until the steps are loaded
+	mu     sync.Mutex
+	sizes  map[string]int            // of the values that are stored or being written, by stepstore.IDOf; nil until the steps are loaded
+	logged map[string]api.LoggedStep // by stepstore.IDOf; see Service.LogOf
 }
 
 // load reads the job's steps, and notes their sizes.
@@ -60,6 +61,7 @@ func (r *run) load(ctx context.Context) ([]api.Step, error) {
 	}
 	for _, step := range steps {
 		r.sizes[stepstore.IDOf(step)] = len(step.Value)
+		r.noteLocked(step)
 		r.hasSteps.Store(true)
 	}
 	return steps, nil
@@ -106,6 +108,7 @@ func (r *run) put(ctx context.Context, step api.Step) (stored api.Step, created 
 	defer r.mu.Unlock()
 	if err == nil {
 		r.sizes[id] = len(stored.Value)
+		r.noteLocked(stored)
 		r.hasSteps.Store(true)
 	} else if reserved && !errors.Is(err, wire.ErrOutcomeUnknown) {
 		delete(r.sizes, id)

@@ -49,6 +49,11 @@ func openWaits(records []api.Step) (open []api.AwaitedSignal) {
 // get reads the job's record that has the same id as the given one, or returns nil.
 func (r *run) get(ctx context.Context, like api.Step) (*api.Step, error) {
 	record, err := r.stream.store.Get(ctx, r.owner, like)
+	if record != nil {
+		r.mu.Lock()
+		r.noteLocked(*record)
+		r.mu.Unlock()
+	}
 	return record, storeError(r.stream.store.Queue, r.readError(err))
 }
 

@@ -36,6 +36,8 @@ func Status(def config.Queue, n *queue.Numbers, delayed []uint64) *api.QueueStat
 		q.Waiting += level.Waiting
 		q.InFlight += level.InFlight
 		q.Delayed += level.Delayed
+		q.Retrying += level.Retrying
+		q.PausedJobs += level.PausedJobs
 		q.Runnable += level.Runnable
 		q.OldestAgeSeconds = max(q.OldestAgeSeconds, level.OldestAgeSeconds)
 	}
@@ -55,6 +57,7 @@ func addLevel(level *api.LevelStat, counted queue.LevelNumbers) {
 	level.Waiting += uint64(counted.Waiting)
 	level.InFlight += uint64(counted.InFlight)
 	level.Retrying += uint64(counted.Later)
+	level.PausedJobs += uint64(counted.Paused)
 	level.Runnable += uint64(counted.Runnable)
 	level.Usage = counted.Usage
 	if !counted.Oldest.IsZero() {
