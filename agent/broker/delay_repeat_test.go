@@ -1,8 +1,10 @@
 package broker
 
 import (
+	"bytes"
 	"context"
 	"errors"
+	"net"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -36,6 +38,50 @@ func TestALateFirstCopyOfADelayedJobDoesNotRun(t *testing.T) {
 		if ack, err := r.enterAndWait(testContext(t), r.q, late.Load()); err != nil || ack.Duplicate {
 			t.Fatal(ack, err)
 		}
+		r.publish(0, "", "next")
+		if got := string(r.take(1)[0].Data); got != "next" {
+			t.Errorf("the job %q was delivered", got)
+		}
+	})
+}
+
+// copyTrap connects to a server, but keeps the first write that contains the copy of a delayed job from reaching it.
+type copyTrap struct {
+	server *externalServer
+	caught atomic.Pointer[func()] // lets that write reach the server
+}
+
+func (c *copyTrap) InProcessConn() (net.Conn, error) {
+	conn, err := c.server.InProcessConn()
+	return trappedConn{conn, c}, err
+}
+
+type trappedConn struct {
+	net.Conn
+	trap *copyTrap
+}
+
+func (c trappedConn) Write(p []byte) (int, error) {
+	kept := bytes.Clone(p)
+	if bytes.Contains(p, []byte("=delayed:")) && c.trap.caught.CompareAndSwap(nil, new(func() { _, _ = c.Conn.Write(kept) })) {
+		return len(p), nil
+	}
+	return c.Conn.Write(p)
+}
+
+// The dedup window is long enough for a publish to be resent, but ends before the first write arrives.
+func TestACopyIsNotResentWithoutTheLeader(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		trap := &copyTrap{server: newExternalServer(t)}
+		options := trap.server.options()
+		options.InProcess = trap
+		r := rigOf(t, connect(t, options), definition(func(q *config.Queue) { arrivalOrder(q); q.DedupWindow = 10 * time.Second }))
+		r.delayed(time.Second, Publication{Data: []byte("once")})
+		r.mover()
+		r.finish()
+		time.Sleep(time.Minute)
+		(*trap.caught.Load())()
+		until(t, "the first write is stored", func() bool { return r.stored() == 1 })
 		r.publish(0, "", "next")
 		if got := string(r.take(1)[0].Data); got != "next" {
 			t.Errorf("the job %q was delivered", got)

@@ -68,17 +68,28 @@ func laneOf(q *config.Queue, token string) string {
 	return token
 }
 
-// enter stores an existing job in the queue q, such as a delayed job that is due. It does not block, and calls done
-// once with the result.
+// enter stores the copy of a due job in the queue q. It does not block, and calls done once with the result.
 func (c *Client) enter(q config.Queue, m *nats.Msg, done func(wire.PubAck, error)) {
-	c.enterWith(&q, rulesOf(&q), m, done)
+	c.enterWith(&q, withoutResending(rulesOf(&q)), m, done)
 }
 
-// enterRetry is like enter, for a job that is retried. That may exceed its tenant's share.
+// enterRetry is like enter, for a job that is retried.
 func (c *Client) enterRetry(q config.Queue, m *nats.Msg, done func(wire.PubAck, error)) {
-	rules := rulesOf(&q)
+	c.enterWith(&q, withoutResending(retryRulesOf(&q)), m, done)
+}
+
+// retryRulesOf is like rulesOf, for a job that is retried. That may exceed its tenant's share.
+func retryRulesOf(q *config.Queue) lanes.Rules {
+	rules := rulesOf(q)
 	rules.Share = storage.PublishLimit(q.FairShare.Storage, true)
-	c.enterWith(&q, rules, m, done)
+	return rules
+}
+
+// withoutResending returns rules under which a write that gets no answer fails, instead of being sent again. The mover
+// then asks the leader before each further try, and so the leader knows that an earlier copy may still arrive.
+func withoutResending(rules lanes.Rules) lanes.Rules {
+	rules.Terms.Window = time.Nanosecond // a write is resent only within its window, and 0 would mean no limit
+	return rules
 }
 
 func (c *Client) enterWith(q *config.Queue, rules lanes.Rules, m *nats.Msg, done func(wire.PubAck, error)) {
@@ -93,13 +104,13 @@ func (c *Client) enterWith(q *config.Queue, rules lanes.Rules, m *nats.Msg, done
 // never evicts other jobs, even if the queue's overflow policy is ring.
 func (c *Client) enterAndWait(ctx context.Context, q config.Queue, m *nats.Msg) (wire.PubAck, error) {
 	q.Limits.Overflow = config.OverflowReject
-	return wire.Await(ctx, func(done func(wire.PubAck, error)) { c.enter(q, m, done) })
+	return wire.Await(ctx, func(done func(wire.PubAck, error)) { c.enterWith(&q, rulesOf(&q), m, done) })
 }
 
-// enterDeadLetter is like enterAndWait, for a dead letter that is retried. That may exceed its tenant's share.
+// enterDeadLetter is like enterAndWait, for a dead letter that is retried.
 func (c *Client) enterDeadLetter(ctx context.Context, q config.Queue, m *nats.Msg) (wire.PubAck, error) {
 	q.Limits.Overflow = config.OverflowReject
-	return wire.Await(ctx, func(done func(wire.PubAck, error)) { c.enterRetry(q, m, done) })
+	return wire.Await(ctx, func(done func(wire.PubAck, error)) { c.enterWith(&q, retryRulesOf(&q), m, done) })
 }
 
 // tokenOf returns the encoded tenant key of m, which is the last token of its subject.

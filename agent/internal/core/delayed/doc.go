@@ -28,6 +28,6 @@
 //   - A Table is not safe for concurrent use.
 //   - An entry is dropped when its original is removed and no other copy is expected. A mover must therefore keep
 //     to [CopyStepTimeout]. If a copy that was sent in time takes another six minutes to be stored, only JetStream's
-//     deduplication can refuse it, and only if an earlier copy was stored. The table also relies on that deduplication
-//     when a write is resent without a new call of [Table.Enter], which happens only within the dedup window.
+//     deduplication can refuse it, and only if an earlier copy was stored. A mover must also call [Table.Enter]
+//     before it resends a copy, or the table does not expect a second one.
 package delayed
