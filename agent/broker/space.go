@@ -55,3 +55,6 @@ func (c *Client) DiskWarning() (warning string) {
 	}
 	return warning
 }
+
+// DiskNeedsRoom reports whether the embedded server's disk is too full to keep finished jobs. It does not block.
+func (c *Client) DiskNeedsRoom() bool { return c.server != nil && c.server.NeedsRoom() }

@@ -164,11 +164,12 @@ func (l *leader) finishCleanup() {
 	l.freeCapacity()
 }
 
-// isNearLimit reports whether the NATS store is full, or the stream is above 90% of its message or byte limit. If so, a
-// cleanup removes all finished messages. If tenants share the storage, that applies from 40%, because finished jobs would
-// count against their tenant from 50%. It also applies if the list of finished messages takes too much of the journal.
+// isNearLimit reports whether the NATS store is full, its disk needs room, or the stream is above 90% of its message or
+// byte limit. If so, a cleanup removes all finished messages. If tenants share the storage, that applies from 40%,
+// because finished jobs would count against their tenant from 50%. It also applies if the list of finished messages
+// takes too much of the journal.
 func (l *leader) isNearLimit() bool {
-	if l.log.StoreFull() || l.q.CrowdsJournal() {
+	if l.log.StoreFull() || l.q.CrowdsJournal() || l.m.o.DiskNeedsRoom != nil && l.m.o.DiskNeedsRoom() {
 		return true
 	}
 	limits := &l.q.Definition().Limits

@@ -45,6 +45,8 @@ type Options struct {
 	TicksUnderWay func(key string) int
 	// BackupHold reports whether a running backup has asked leaders to keep finished messages. It may be nil.
 	BackupHold func() bool
+	// DiskNeedsRoom reports whether the disk of NATS is too full to keep finished messages. It may be nil.
+	DiskNeedsRoom func() bool
 	// Slots returns how many of the queue's jobs this agent's workers can run at once. If it is nil, that is unknown.
 	// adopted counts the jobs that they got from an earlier agent process.
 	Slots func(adopted int) spare.Report

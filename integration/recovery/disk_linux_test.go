@@ -100,6 +100,24 @@ func TestAFullDiskGetsNoPurge(t *testing.T) {
 	wantRecovery(a, nil)
 }
 
+// The sleeping job keeps the stream's start, so the finished jobs behind it can only be deleted singly.
+func TestFinishedJobsGoFirstOnAShortDisk(t *testing.T) {
+	harness.Slow(t)
+	harness.Parallel(t)
+	d := newSmallDisk(t)
+	a, payload := harness.StartAgent(t, d.settings), strings.Repeat("x", 512<<10)
+	a.Publish("q", "sleeps")
+	a.RunNext(api.Settlement{Result: api.Snooze, Delay: "24h"})
+	for range 200 { // more than the disk holds
+		harness.Eventually(t, "a job is accepted", harness.Timeout, func() bool {
+			_, refusal := a.TryPublish("q", payload)
+			return refusal == nil
+		})
+		a.RunNext(api.Settlement{Result: api.Ack})
+	}
+	harness.Equal(t, "the sleeping jobs", len(a.ListJobs("state=retrying")), 1)
+}
+
 func TestAnAgentThatStartsOnAFullDiskWaitsForRoom(t *testing.T) {
 	harness.Slow(t)
 	harness.Parallel(t)

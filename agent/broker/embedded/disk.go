@@ -51,8 +51,11 @@ func (d diskSpace) writeLevel() uint64 { return 2 * d.startLevel() }
 // jobLevel is the free space that new jobs need. The rest is for what the stored jobs write until they end.
 func (d diskSpace) jobLevel() uint64 { return 8 * d.startLevel() }
 
+// cleanupLevel is the free space below which no finished job is kept.
+func (d diskSpace) cleanupLevel() uint64 { return 2 * d.jobLevel() }
+
 // warnLevel is the free space below which the status warns.
-func (d diskSpace) warnLevel() uint64 { return max(2*d.jobLevel(), min(d.total/10, 1<<30)) }
+func (d diskSpace) warnLevel() uint64 { return max(d.cleanupLevel(), min(d.total/10, 1<<30)) }
 
 // nextMeasurement returns how long this measurement can be trusted.
 func (d diskSpace) nextMeasurement() time.Duration {
@@ -78,6 +81,13 @@ func (s *Server) Shortage() (warning string, refuseJobs bool) {
 		return fmt.Sprintf("%s. New jobs will be refused below %d MiB, so free space on that disk", d.describe(s.dir), d.jobLevel()>>20), false
 	}
 	return "", false
+}
+
+// NeedsRoom reports whether the disk is so close to refusing jobs that finished jobs should be deleted, whatever that
+// costs. It does not block.
+func (s *Server) NeedsRoom() bool {
+	d := s.space.Load()
+	return d.free < d.cleanupLevel()
 }
 
 // Purgeable measures the disk, and returns how many messages a purge has room to remove, or math.MaxUint64 for any

@@ -115,6 +115,7 @@ func (n *Node) newMember(q config.Queue) (*MemberHandle, error) {
 		Assigned:      func(key string) string { return n.AssignedPlan(q.Name, key).Plan },
 		TicksUnderWay: s.Ticks.Of,
 		BackupHold:    n.shared.backups.Active,
+		DiskNeedsRoom: n.Client.DiskNeedsRoom,
 		Problem:       func(reason, message string) { n.Problems.Report(q.Name, reason, message) },
 		Balance:       &n.shared.balance, ReadAhead: &n.shared.readAhead, Memory: n.shared.memory.use,
 		Finished: func(why string, at queue.Address) {
