@@ -19,6 +19,20 @@ func (c *Client) OldServer() string {
 	return fmt.Sprintf("the NATS server has version %s, but Fairlead needs %s or later. Queues may not work until you upgrade the server", version, OldestServer)
 }
 
+// CrashWarning returns a warning if the agent is connected to a single server that can bring deleted jobs back after a
+// crash, and "" otherwise. A dev agent gets none, because it keeps no jobs.
+func (c *Client) CrashWarning() string {
+	const fault = "If it is killed, delayed jobs that were acked or cancelled can run"
+	switch version := c.wire.NC.ConnectedServerVersion(); {
+	case !natsversion.RevivesDeletions(version) || c.wire.NC.Current().ConnectedClusterName() != "" || c.isDev:
+		return ""
+	case c.server != nil:
+		return fmt.Sprintf(`this agent was built from source, and embeds nats-server %s. %s. Install a package of Fairlead, or build it with "make released"`, version, fault)
+	default:
+		return fmt.Sprintf("the NATS server has version %s. %s. Upgrade it to 2.14.11, or to 2.15.4 or later", version, fault)
+	}
+}
+
 // syncsDirectories reports whether a server of this version syncs the directories that it makes for an atomic batch.
 // An unknown version counts as a new one.
 func syncsDirectories(version string) bool { return !natsversion.IsOlder(version, "2.15.4") }

@@ -38,7 +38,7 @@ func TestOldServerIsNamed(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 		defer cancel()
 		c, err := Connect(ctx, Options{
-			NATS: config.NATS{URLs: []string{startVersionServer(t, version)}, Prefix: "fl"}, Bucket: "b", Agent: "a",
+			NATS: config.NATS{URLs: []string{startVersionServer(t, version, "")}, Prefix: "fl"}, Bucket: "b", Agent: "a",
 			Logger: hclog.New(&hclog.LoggerOptions{Output: &log}),
 		})
 		if err != nil {
@@ -59,7 +59,7 @@ func TestOldServerIsNamed(t *testing.T) {
 }
 
 // startVersionServer is a server that says its version, and answers pings.
-func startVersionServer(t *testing.T, version string) (url string) {
+func startVersionServer(t *testing.T, version, cluster string) (url string) {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -75,7 +75,7 @@ func startVersionServer(t *testing.T, version string) (url string) {
 			}
 			all.Go(func() {
 				defer func() { _ = conn.Close() }()
-				_, _ = fmt.Fprintf(conn, "INFO {\"server_id\":\"S\",\"server_name\":\"old\",\"version\":%q,\"proto\":1,\"headers\":true,\"max_payload\":1048576}\r\n", version)
+				_, _ = fmt.Fprintf(conn, "INFO {\"server_id\":\"S\",\"server_name\":\"old\",\"version\":%q,\"cluster\":%q,\"proto\":1,\"headers\":true,\"max_payload\":1048576}\r\n", version, cluster)
 				for lines := bufio.NewScanner(conn); lines.Scan(); {
 					if lines.Text() == "PING" {
 						_, _ = fmt.Fprint(conn, "PONG\r\n")
@@ -108,6 +108,30 @@ func TestWhichServersSyncDirectories(t *testing.T) {
 	for version, want := range map[string]bool{"2.15.3": false, "2.15.4": true, "2.15.10": true, "2.16.0-RC.1": true, "": true} {
 		if got := syncsDirectories(version); got != want {
 			t.Errorf("%q: %v, want %v", version, got, want)
+		}
+	}
+}
+
+func TestWhoIsWarnedOfDeletedJobsThatReturn(t *testing.T) {
+	external := func(version, cluster string) config.NATS {
+		return config.NATS{URLs: []string{startVersionServer(t, version, cluster)}}
+	}
+	const upgrade = "Upgrade it to 2.14.11, or to 2.15.4 or later"
+	for name, row := range map[string]struct {
+		nats config.NATS
+		cure string // "" for no warning
+	}{
+		"2.14.10":             {external("2.14.10", ""), upgrade},
+		"2.14.11":             {external("2.14.11", ""), ""},
+		"2.15.3":              {external("2.15.3", ""), upgrade},
+		"2.15.4":              {external("2.15.4", ""), ""},
+		"a cluster":           {external("2.15.3", "c"), ""},
+		"a build from source": {config.NATS{Embedded: &config.Embedded{StoreDir: t.TempDir()}}, "Install a package"},
+		"a dev agent":         {config.NATS{Embedded: &config.Embedded{StoreDir: t.TempDir(), Overcommit: true}}, ""},
+	} {
+		row.nats.Prefix = "fl"
+		if got := connect(t, Options{NATS: row.nats}).CrashWarning(); !strings.Contains(got, row.cure) || (got == "") != (row.cure == "") {
+			t.Errorf("%s: the warning is %q, want %q", name, got, row.cure)
 		}
 	}
 }

@@ -39,9 +39,8 @@ func useEveryStream(t *testing.T, a *harness.Agent) {
 	a.MustRun("dead", "retry", queue, "--all")
 	a.MustRun("resume", queue)
 	harness.Equal(t, "the retried job's size", len(harness.Payloads(worker.Take(1, 1))[0]), len(large))
-	a.Get("/v1/status", &status)
-	if len(status.Warnings) > 0 {
-		t.Errorf("warnings: %q", status.Warnings)
+	if warnings := a.OtherWarnings(); len(warnings) > 0 {
+		t.Errorf("warnings: %q", warnings)
 	}
 }
 

@@ -102,7 +102,7 @@ func (rep *Reporter) CachedStatus() *api.AgentStatus {
 // warnings collects the warnings about the agent's setup, connection, group, streams and schedules.
 func (rep *Reporter) warnings() []string {
 	_, pending := rep.node.Client.Streams.Pending()
-	all := slices.Concat([]string{rep.node.SetupProblem()}, rep.addressWarnings, rep.node.Client.Missing(), []string{rep.node.Client.SubscriptionWarning(), rep.node.Client.OldServer(), rep.node.Client.DiskWarning()}, pending, rep.node.Group.Warnings())
+	all := slices.Concat([]string{rep.node.SetupProblem()}, rep.addressWarnings, rep.node.Client.Missing(), []string{rep.node.Client.SubscriptionWarning(), rep.node.Client.OldServer(), rep.node.Client.CrashWarning(), rep.node.Client.DiskWarning()}, pending, rep.node.Group.Warnings())
 	all = append(all, rep.node.Client.Streams.SizeWarnings("")...)
 	all = append(all, rep.node.Client.Streams.Replicas.Warnings(rep.node.Group.Definitions())...)
 	for _, def := range rep.node.Group.Definitions() {
