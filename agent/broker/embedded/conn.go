@@ -27,7 +27,7 @@ func (s *Server) InProcessConn() (net.Conn, error) {
 	c := &bufferedConn{Conn: conn}
 	c.changed.L = &c.mu
 	// A stuck server may never read again, and nats.go would then hold its lock in a blocked write.
-	forget := context.AfterFunc(s.stuck, func() { c.Close() })
+	forget := context.AfterFunc(s.stuck, func() { _ = c.Close() })
 	go func() {
 		defer forget()
 		c.writeLoop()
