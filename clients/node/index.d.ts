@@ -164,7 +164,7 @@ export interface WorkOptions {
   lease?: Duration;
   /**
    * How long a handler may run past its job's time limit before it is abandoned. When such handlers fill half of the slots, the worker drains
-   * and rejects with the code `abandoned`. Default: 5 seconds.
+   * and rejects with the code `abandoned`. A stopping worker waits as long for any revoked job. Default: 5 seconds.
    */
   abandonAfter?: Duration;
   /** Whether a helper thread talks to the agent, so that handlers which block the event loop keep their jobs. Default: true. */

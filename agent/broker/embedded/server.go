@@ -195,7 +195,7 @@ func lockStore(dir string) (*os.File, error) {
 	}
 	if err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
 		f.Close()
-		return nil, fmt.Errorf("the embedded store %s is in use by another process. Give this agent its own store_dir, or set nats.url to connect to the other process's NATS server", dir)
+		return nil, fmt.Errorf("the embedded store %s is in use by another process. Only one agent can use a store_dir: share that agent, or stop it", dir)
 	}
 	return f, nil
 }

@@ -142,7 +142,7 @@ class Message {
    * A failure follows the retry of the job's definition.
    * @type {(message: Message, problem: unknown, verdict: import('./verdict.js').Verdict) => import('./verdict.js').Verdict}
    */
-  static markPause(message, problem, verdict) {
+  static completeVerdict(message, problem, verdict) {
     const fields = message.#steps?.pauseFields(problem, verdict);
     return fields ? { ...verdict, ...fields, scope: undefined, progress: message.#progressJSON } : applyRetry(message, verdict);
   }

@@ -181,7 +181,7 @@ class Runner {
       return this.#end(task, Message.ack(message));
     } catch (problem) {
       const outcome = verdict(problem);
-      this.#end(task, Message.markPause(message, problem, outcome));
+      this.#end(task, Message.completeVerdict(message, problem, outcome));
       // A RetryAfter is a decision and no failure, unless it has used up the attempts.
       const failed = outcome.result === 'nack' && (!outcome.delay || message.attempt === message.maxAttempts);
       return failed && !task.revoked ? this.#tell(problem ?? new Error(`${problem}`), message) : undefined;

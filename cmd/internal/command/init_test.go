@@ -18,12 +18,14 @@ func TestInitWritesTheRecommendedSettingsOnce(t *testing.T) {
 	if s.mustRun(0, "validate", "--config", "fairlead.yaml"); s.errs.String() != "" {
 		t.Errorf("validate warns: %s", s.errs.String())
 	}
-	uncommented := strings.NewReplacer("# creds:", "creds:", "# replicas:", "replicas:", "# timeout:", "timeout:", "# plans:", "plans:", "#   default:", "  default:").Replace(starterConfig)
+	uncommented := strings.NewReplacer("# creds:", "creds:", "# replicas:", "replicas:", "# timeout:", "timeout:", "# plans:", "plans:", "#   default:", "  default:",
+		"# app_cancel:", "app_cancel:", "# max_schedules_per_key:", "max_schedules_per_key:").Replace(starterConfig)
 	cfg, warnings, err := config.Parse("fairlead.yaml", []byte(uncommented), nil)
 	if err != nil || len(warnings) > 0 {
 		t.Fatal(err, warnings)
 	}
-	if q := cfg.Queues[0]; !q.FairShare.Enabled || q.Levels != 3 || q.History == nil || q.Plans[config.DefaultPlan].InFlight == 0 || q.Storage.Replicas != 3 {
+	if q := cfg.Queues[0]; !q.FairShare.Enabled || q.Levels != 3 || q.History == nil || q.Plans[config.DefaultPlan].InFlight == 0 || q.Storage.Replicas != 3 ||
+		!q.AppCancel || q.Limits.MaxSchedulesPerKey == 0 {
 		t.Errorf("the queue is %+v", q)
 	}
 
