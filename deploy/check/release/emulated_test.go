@@ -19,12 +19,14 @@ func TestOnAnEmulatedHost(t *testing.T) {
 	}
 	files := hostFiles(t)
 	addExternalNATS(t, files)
-	mustRun(t, "", "cp", packageOf080(t, cache), files+"/old.deb")
+	mustRun(t, "", "cp", releasedPackage(t, cache, release080, "0.8.0"), files+"/old.deb")
+	mustRun(t, "", "cp", releasedPackage(t, cache, release090, "0.9.0"), files+"/embedded.deb")
 	m := startMachine(t, cache)
 	mustRun(t, files, "tar", "-cf", m.dir+"/files.tar", ".")
 	m.do("unpack", m.dir+"/files.tar")
 
 	m.do("run", "sh -eux upgrade.sh deb")
+	m.do("run", "sh -eux upgrade_embedded.sh")
 	m.do("run", "sh -eux page.sh")
 	m.do("run", "sh -eux faults.sh before_power_cut")
 	m.cutPower()
@@ -33,19 +35,22 @@ func TestOnAnEmulatedHost(t *testing.T) {
 	m.do("run", "sh -eux faults.sh full_disk")
 }
 
-// packageOf080 returns the Debian package that the release of 0.8.0 builds. It keeps that release in the folder cache.
-func packageOf080(t *testing.T, cache string) string {
+// release090 is the first release whose packages have an embedded server.
+const release090 = "a62ddd4f"
+
+// releasedPackage returns the Debian package that an earlier release builds. It keeps that release in the folder cache.
+func releasedPackage(t *testing.T, cache, commit, version string) string {
 	t.Helper()
-	release := filepath.Join(cache, release080)
+	release := filepath.Join(cache, commit)
 	if _, err := os.Stat(release + "/SHA256SUMS"); err != nil {
 		source := t.TempDir()
 		mustRun(t, repository, "git", "clone", "--quiet", ".", source)
-		mustRun(t, source, "git", "checkout", "--quiet", release080)
+		mustRun(t, source, "git", "checkout", "--quiet", commit)
 		if err := buildRelease(source, release); err != nil {
 			t.Fatal(err)
 		}
 	}
-	return filepath.Join(release, "fairlead_0.8.0-1_amd64.deb")
+	return filepath.Join(release, "fairlead_"+version+"-1_amd64.deb")
 }
 
 // machine is an emulated Debian host. See testdata/machine.sh.
