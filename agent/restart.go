@@ -5,30 +5,47 @@ import (
 	"time"
 )
 
+// Successor says when the next agent will listen on a stopping agent's socket.
+type Successor int
+
+// The successors of an agent.
 const (
-	// adoptionPatience is how long an agent with an embedded server waits by default for jobs that its successor could
-	// adopt. Nothing says whether a successor will come, so short jobs should end. But no job starts meanwhile.
-	adoptionPatience = 5 * time.Second
-	// adoptionPoll is how often such an agent then checks whether the remaining jobs could all be adopted.
+	SuccessorUnknown Successor = iota // the agent may be restarting, or stopping for good
+	SuccessorAtOnce                   // the agent is restarting
+	SuccessorLater                    // the agent is not restarting
+)
+
+const (
+	// No job starts while an agent waits for those that its successor could adopt. So it only lets short jobs end, for
+	// restartPatience before a restart, and for unknownPatience if there may be one.
+	restartPatience = time.Second
+	unknownPatience = 5 * time.Second
+	// defaultDrainTimeout is the default of agent.drain_timeout. Any other value is the operator's choice, and applies in full.
+	defaultDrainTimeout = 30 * time.Second
+	// adoptionPoll is how often the agent then checks whether the remaining jobs could all be adopted.
 	adoptionPoll = 100 * time.Millisecond
 )
 
-// DrainForAdoption is like [Agent.Drain], but for an agent whose workers will outlive it and find its successor on the
+// DrainForAdoption is like [Agent.Drain], but for an agent whose workers may outlive it and find its successor on the
 // same socket. [Agent.Stop] then leaves their running jobs to that successor, so that those jobs run only once.
 //
-// If restarts is true, the successor follows at once, and DrainForAdoption waits for no job. Otherwise it waits for five
-// seconds, and for longer while a job's worker is stopping or has no session. A drain_timeout that the configuration
-// sets replaces the five seconds.
-func (a *Agent) DrainForAdoption(ctx context.Context, restarts bool) error {
-	book := a.node.Book
-	book.ExpectAdoption()
-	patience := adoptionPatience
-	if settings := a.node.Settings().Agent; restarts {
-		patience = 0
-	} else if settings.SetsDrainTimeout {
-		patience = settings.DrainTimeout
+// With [SuccessorAtOnce], it waits only for a second. With [SuccessorUnknown], it waits for five, unless the configuration
+// changes drain_timeout. In both cases, it waits for up to drain_timeout while a job could not safely be adopted.
+func (a *Agent) DrainForAdoption(ctx context.Context, next Successor) error {
+	book, settings := a.node.Book, a.node.Settings()
+	book.ExpectAdoption(next == SuccessorAtOnce)
+	patience := settings.Agent.DrainTimeout
+	if next == SuccessorAtOnce {
+		patience = restartPatience
+	} else if next == SuccessorUnknown && patience == defaultDrainTimeout {
+		patience = unknownPatience
 	}
-	for !a.drainFor(ctx, patience) && ctx.Err() == nil && !restarts && book.Running().MayBeOrphaned {
+	mustWait := func() bool {
+		running := book.Running()
+		// Beside an external server, a standby on another host would get the lease, and run the job again.
+		return running.MayBeOrphaned || running.UnderLease && settings.NATS.Embedded == nil
+	}
+	for !a.drainFor(ctx, patience) && ctx.Err() == nil && mustWait() {
 		patience = adoptionPoll
 	}
 	if n := book.InFlight(); n > 0 {

@@ -42,8 +42,6 @@ type Agent struct {
 	MadeUp bool
 	// How long a stopping agent waits for jobs to finish. With 0s, jobs return to the queue at once. With an embedded server, they stay with their workers instead, and the default wait can end after 5s.
 	DrainTimeout time.Duration `yaml:"drain_timeout" default:"30s" range:"0s 24h"`
-	// SetsDrainTimeout is true if the file sets drain_timeout.
-	SetsDrainTimeout bool `json:"-"`
 	// How often the agent polls an empty queue. The leader notifies agents of new jobs, so polling matters only if a notification is lost.
 	PollInterval time.Duration `yaml:"poll_interval" default:"250ms" range:"10ms 1m"`
 }

@@ -19,7 +19,6 @@ func (d *decoder) validate(c *Config) {
 	if d.privateDir != "" {
 		d.listenPrivately(&c.Listen)
 	}
-	c.Agent.SetsDrainTimeout = d.isSet("agent.drain_timeout")
 	d.checkListen(&c.Listen)
 	d.checkDashboard(c)
 	d.checkNames("queues", len(c.Queues), func(i int) string { return c.Queues[i].Name })

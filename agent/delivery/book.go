@@ -72,7 +72,7 @@ type Book struct {
 	leaving     bool // ReturnAll was called, so new deliveries do not count as attempts
 	counts      Stats
 
-	expectsAdoption bool // see ExpectAdoption
+	expectsAdoption, restarts bool // see ExpectAdoption
 
 	nextExpiryCheck instant // when runExpiry wakes up next, at the latest
 }

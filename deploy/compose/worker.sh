@@ -21,5 +21,5 @@ while [ -z "$stop" ]; do
   token=$(sed -n 's/^Fairlead-Token: //p' head | tr -d '\r')
   [ -n "$token" ] || continue
   printf 'working on: %s\n' "$(cat payload)"
-  fetch "http://agent/v1/messages/$token/ack"
+  until fetch "http://agent/v1/messages/$token/ack" || [ $? -ne 7 ] || [ -n "$stop" ]; do sleep 1; done # 7: the agent restarts
 done

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/client"
@@ -19,12 +20,13 @@ import (
 // longJob is a worker whose job "long" lasts until it is released, even if the job is revoked.
 type longJob struct {
 	starts, revocations, others atomic.Int64
-	release                     func()
+	release, stopWorker         func()
 }
 
 func startLongJob(t *testing.T, a *harness.Agent, headers ...string) *longJob {
 	released, release := context.WithCancel(t.Context())
-	j := &longJob{release: release}
+	working, stopWorker := context.WithCancel(t.Context())
+	j := &longJob{release: release, stopWorker: stopWorker}
 	handler := func(ctx context.Context, m *client.Message) error {
 		if m.ID != "long" {
 			j.others.Add(1)
@@ -37,7 +39,7 @@ func startLongJob(t *testing.T, a *harness.Agent, headers ...string) *longJob {
 	}
 	var worker sync.WaitGroup
 	worker.Go(func() {
-		_ = harness.ClientOf(a.Socket).Work(t.Context(), "q", 4, handler, client.Logger(slog.New(slog.DiscardHandler))) // it ends with the test
+		_ = harness.ClientOf(a.Socket).Work(working, "q", 4, handler, client.Logger(slog.New(slog.DiscardHandler))) // it ends with the test
 	})
 	t.Cleanup(worker.Wait)
 	a.Publish("q", "", append(headers, api.HeaderID, "long")...)
@@ -85,24 +87,66 @@ func TestAnEmbeddedServerDoesNotWaitOutTheDefaultDrainTimeout(t *testing.T) {
 	j.wantOneRun(t, harness.StartAgent(t, settings))
 }
 
+// startRestartable replaces the agent's process with one for which SIGINT announces a restart.
+func startRestartable(t *testing.T, a *harness.Agent) {
+	a.Process = harness.Start(t, "agent", exec.Command(harness.Fairlead, "run", "--config", filepath.Join(a.Dir, "fairlead.yaml"), "--sigint-restarts"))
+	a.AwaitSocket()
+}
+
+func TestARestartLeavesTheJobOfAStoppingWorker(t *testing.T) {
+	harness.Slow(t)
+	harness.Parallel(t)
+	a := harness.StartAgent(t, harness.Settings{YAML: "agent: {drain_timeout: 1h}\nqueues: [{name: q, history: 1h}]\n"})
+	a.Stop()
+	startRestartable(t, a)
+	j := startLongJob(t, a)
+	j.stopWorker()
+	harness.Eventually(t, "the worker has stopped pulling", harness.Timeout, func() bool { return a.Capsule("q").Pulls == 0 })
+	a.Signal(syscall.SIGINT)
+	harness.Equal(t, "the exit code", a.Wait(harness.Timeout), 0)
+	startRestartable(t, a)
+	j.release()
+	harness.Eventually(t, "the job is done", harness.Timeout, func() bool { return len(a.ListJobs("state=done")) == 1 })
+	harness.Equal(t, "the revocations", j.revocations.Load(), 0)
+}
+
+func TestARestartWaitsForAJobThatCouldNotSafelyBeAdopted(t *testing.T) {
+	for name, queue := range map[string]string{"no session": "", "single active consumer": ", single_active_consumer: true"} {
+		t.Run(name, func(t *testing.T) {
+			harness.Slow(t)
+			harness.Parallel(t)
+			a := harness.StartAgent(t, harness.Settings{NATS: harness.StartNATS(t).URL, YAML: "agent: {drain_timeout: 1h}\nqueues: [{name: q" + queue + "}]\n"})
+			a.Stop()
+			startRestartable(t, a)
+			app := a.App("q")
+			if queue != "" {
+				app, _ = a.SessionApp("q")
+			}
+			a.Publish("q", "")
+			d := app.Hold(1)[0]
+			a.Signal(syscall.SIGINT)
+			time.Sleep(2 * time.Second) // the job's work outlasts the patience of a restart
+			harness.Equal(t, "the ack", a.SettleOne(d, api.Settlement{Result: api.Ack}), api.StatusOK)
+			harness.Equal(t, "the exit code", a.Wait(harness.Timeout), 0)
+		})
+	}
+}
+
 func TestOnlyAnAnnouncedRestartLeavesJobsBesideAnExternalServer(t *testing.T) {
 	for name, signal := range map[string]syscall.Signal{"restart": syscall.SIGINT, "stop": syscall.SIGTERM} {
 		t.Run(name, func(t *testing.T) {
+			harness.Slow(t)
 			harness.Parallel(t)
 			timeout := map[string]string{"restart": "1h", "stop": "100ms"}[name]
 			a := harness.StartAgent(t, harness.Settings{
 				NATS: harness.StartNATS(t).URL, YAML: "agent: {drain_timeout: " + timeout + "}\nqueues: [{name: q, history: 1h}]\n",
 			})
 			a.Stop()
-			start := func() {
-				a.Process = harness.Start(t, "agent", exec.Command(harness.Fairlead, "run", "--config", filepath.Join(a.Dir, "fairlead.yaml"), "--sigint-restarts"))
-				a.AwaitSocket()
-			}
-			start()
+			startRestartable(t, a)
 			j := startLongJob(t, a)
 			a.Signal(signal)
 			harness.Equal(t, "the exit code", a.Wait(harness.Timeout), 0)
-			if start(); name == "restart" {
+			if startRestartable(t, a); name == "restart" {
 				j.wantOneRun(t, a)
 				return
 			}

@@ -51,7 +51,7 @@ var realAgentFuncs = agentFuncs{new: func(cfg *config.Config, o agent.Options) i
 type instance interface {
 	Start(ctx context.Context) error
 	Drain(ctx context.Context) error
-	DrainForAdoption(ctx context.Context, restarts bool) error
+	DrainForAdoption(ctx context.Context, next agent.Successor) error
 	Stop(ctx context.Context) error
 	Reload(cfg *config.Config) error
 	RefusedReload(err error)

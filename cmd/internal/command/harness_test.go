@@ -195,7 +195,9 @@ func (a *fakeAgent) Start(ctx context.Context) error {
 	return err
 }
 
-func (a *fakeAgent) DrainForAdoption(ctx context.Context, _ bool) error { return a.Drain(ctx) }
+func (a *fakeAgent) DrainForAdoption(ctx context.Context, _ agent.Successor) error {
+	return a.Drain(ctx)
+}
 
 func (a *fakeAgent) Drain(ctx context.Context) error {
 	a.f.record("drain")
