@@ -32,7 +32,7 @@ func (t *Tracker) Settle(now time.Time, s *queue.Settlement) queue.Status { retu
 // recordOutput adds a history entry with the output of an ack that a worker has sent a second time. The entry has no
 // other details of the job, because they might have been lost with the leader that handled the first ack.
 func (t *Tracker) recordOutput(now time.Time, s *queue.Settlement) {
-	job := api.Job{Seq: s.Seq, State: api.JobDone, EndedAt: now.UTC(), StepLog: s.StepLog}
+	job := api.Job{Seq: s.Seq, State: api.JobDone, EndedAt: now.UTC()}
 	t.attachOutput(&job, s)
 	t.record(history.Entry{Job: job})
 }
