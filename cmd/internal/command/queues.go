@@ -120,7 +120,7 @@ func printQueue(w io.Writer, q *api.QueueStatus) {
 		fmt.Fprintf(w, "advice: %s\n", printable(q.Advice))
 	}
 	fmt.Fprintln(w)
-	more := retryColumns(q.Retrying > 0)
+	more := retryColumns(slices.ContainsFunc(q.LevelStats, func(l api.LevelStat) bool { return l.Retrying > 0 }))
 	t := newTable(w, more.fit("LEVEL", "NAME", "WAITING", "IN FLIGHT", "DELAYED", "OLDEST", "RETRYING", "PAUSED")...)
 	for _, l := range q.LevelStats {
 		oldest := "-"
