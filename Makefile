@@ -2,7 +2,7 @@
 .DEFAULT_GOAL := help
 GOLANGCI := github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0
 
-.PHONY: help build released run demo docs test long short race fuzz mutants faults torture check lint bench bench-cloud peers scale year sizing deploy cluster host release site ci clean
+.PHONY: help build released run demo docs test long releases short race fuzz mutants faults torture check lint bench bench-cloud peers scale year sizing deploy cluster host release site ci clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## /{printf "  %-11s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -28,6 +28,9 @@ test: ## the quick tests, the real binary included
 
 long: ## the quick tests and the long ones, as in CI
 	LONG_TESTS=1 go test -timeout 30m ./...
+
+releases: ## the programs and rolling upgrades of every release; CI runs those of the first and the last two
+	ALL_RELEASES=1 LONG_TESTS=1 go test -count=1 -timeout 45m ./integration/upgrade ./clients/released
 
 short: ## the quick tests outside integration/
 	go test -short $$(go list ./... | grep -v /integration)

@@ -11,5 +11,5 @@
 //
 //   - A checkout without the releases' commits skips these tests, except in CI.
 //   - The tests that a release marks as long do not run, nor do those of its adapters in real frameworks.
-//   - They run only with LONG_TESTS=1, which CI sets.
+//   - They run only with LONG_TESTS=1, which CI sets. CI runs those of the first release and the last two, and "make releases" runs all.
 package released

@@ -89,7 +89,7 @@ func TestReleasedSuites(t *testing.T) {
 		t.Fatal(err)
 	}
 	seen := map[string]bool{}
-	for _, release := range releases {
+	for _, release := range longtest.Releases(releases) {
 		t.Run(release, func(t *testing.T) {
 			tree := checkOut(t, today, release)
 			mend(t, tree, release)

@@ -133,7 +133,7 @@ func TestDelayedAndReplacedJobsSurviveAChangeOfRelease(t *testing.T) {
 func TestARollingUpgradeAndRollbackKeepDelayedAndReplacedJobs(t *testing.T) {
 	harness.Slow(t)
 	harness.Parallel(t)
-	for _, commit := range harness.JournalReleases {
+	for _, commit := range harness.Rolled(harness.JournalReleases) {
 		t.Run(commit, func(t *testing.T) { harness.Parallel(t); rollWithPendingJobs(t, commit, (*harness.Agent).Stop) })
 	}
 	t.Run(harness.WithJobTable+" with crashes", func(t *testing.T) {

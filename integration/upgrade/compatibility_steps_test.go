@@ -120,7 +120,7 @@ func TestStepsAndSleepsWithClientsAndAgentsOfDifferentReleases(t *testing.T) {
 	harness.Parallel(t)
 	today, err := filepath.Abs("../..")
 	harness.Equal(t, "finding the source", err, nil)
-	for _, commit := range releasesWithSteps {
+	for _, commit := range harness.Rolled(releasesWithSteps) {
 		for _, language := range []string{"go", "python", "node", "ruby"} {
 			t.Run(commit+" "+language, func(t *testing.T) {
 				harness.Parallel(t)

@@ -141,7 +141,7 @@ func TestAnAgentWaitsForThoseWithoutAJournal(t *testing.T) {
 func TestClientsAndAgentsOfDifferentReleases(t *testing.T) {
 	harness.Slow(t)
 	harness.Parallel(t)
-	for _, commit := range harness.JournalReleases {
+	for _, commit := range harness.Rolled(harness.JournalReleases) {
 		t.Run(commit, func(t *testing.T) { harness.Parallel(t); mixClientsAndAgents(t, commit) })
 	}
 }
@@ -175,7 +175,7 @@ func mixClientsAndAgents(t *testing.T, commit string) {
 func TestARollingUpgradeAndRollbackRunEachJobOnce(t *testing.T) {
 	harness.Slow(t)
 	harness.Parallel(t)
-	for _, commit := range harness.JournalReleases {
+	for _, commit := range harness.Rolled(harness.JournalReleases) {
 		t.Run(commit, func(t *testing.T) { harness.Parallel(t); rollWithHeldJobs(t, harness.ReleasedAgent(t, commit)) })
 	}
 }

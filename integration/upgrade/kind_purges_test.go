@@ -13,7 +13,7 @@ import (
 func TestOlderAgentsAndLeadersDeleteNothingByKind(t *testing.T) {
 	harness.Slow(t)
 	harness.Parallel(t)
-	for _, commit := range harness.JournalReleases[:slices.Index(harness.JournalReleases, harness.WithSignals)] { // later releases know these calls
+	for _, commit := range harness.Rolled(harness.JournalReleases[:slices.Index(harness.JournalReleases, harness.WithSignals)]) { // later releases know these calls
 		t.Run(commit, func(t *testing.T) {
 			const yaml = "queues: [{name: q, fair_share: true}]\ncapsules: [{name: q, queues: [q], lease: 1h}]\n"
 			binary, server := harness.ReleasedAgent(t, commit), harness.StartNATS(t)

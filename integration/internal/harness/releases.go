@@ -4,8 +4,11 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
+
+	"github.com/fairlead/fairlead/internal/longtest"
 )
 
 // These are the commits of earlier releases, whose programs and stored data must keep working.
@@ -24,6 +27,12 @@ const (
 // JournalReleases lists the releases that can share a queue with the code under test. They are the commits in
 // .ci/releases.
 var JournalReleases = []string{JournalV1, WithJobTable, WithErasures, WithEvents, WithSteps, WithSignals, WithFollowUps, WithSpareSlots}
+
+// Rolled returns those of the given releases whose programs and rolling upgrades this run tests; see [longtest.Releases].
+func Rolled(releases []string) []string {
+	selected := longtest.Releases(JournalReleases)
+	return slices.DeleteFunc(slices.Clone(releases), func(commit string) bool { return !slices.Contains(selected, commit) })
+}
 
 // ReleaseTree returns a folder with the source of an earlier commit and its agent, named fairlead.
 // A checkout without that commit skips the test, except in CI. Building a release makes any test a long one.
