@@ -151,6 +151,11 @@ func TestAnImportIsRefusedBeforeItFillsTheDisk(t *testing.T) {
 	}
 	a.Stop() // the server must be able to start with what is left
 	a = harness.StartAgent(t, d.settings)
+	first := a.App("q").Hold(1)[0]
+	_, refusal := a.TryPublish("q", "from outside")
+	harness.Equal(t, "a new job is still refused", refusal != nil, true)
+	a.Publish("q", "a running job's follow-up", api.HeaderDelivery, first.Token)
+	a.SettleOne(first, api.Settlement{Result: api.Ack})
 	for range accepted {
 		job := a.App("q").Hold(1)[0]
 		a.Step(job, "step", string(harness.OutputOf(10_000)))

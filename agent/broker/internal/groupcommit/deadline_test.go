@@ -31,6 +31,16 @@ func TestAnOverdueWriteFailsAlone(t *testing.T) {
 	expect.Equal(t, "the stored writes", len(p.stored)-before, 198)
 }
 
+func TestADeadlineCanPassAtEachMomentOfAGroupsLife(t *testing.T) {
+	for halfSyncs := range time.Duration(4 * groupSyncs) {
+		p := measuredPublisher(slowDisk)
+		p.terms.Deadline = p.now.Add(20*slowDisk + halfSyncs*slowDisk/2)
+		outcomes := p.publish(200, 700, 64)
+		p.checkOutcomes(t, outcomes)
+		expect.Equal(t, "the stored writes", len(p.stored), 700-failed(outcomes))
+	}
+}
+
 // windowRecorder records for how long a single write may be repeated.
 type windowRecorder struct {
 	*server

@@ -45,3 +45,22 @@ func TestALaterDeliveryReplacesTheEarlierOne(t *testing.T) {
 		t.Errorf("%d slots and %d jobs, want 1 of each", load.Jobs(), table.Len())
 	}
 }
+
+func TestAnAdoptedJobCountsUntilItLeaves(t *testing.T) {
+	token := journal.Delivery{Boot: "old", Take: 1}
+	for name, leave := range map[string]func(*Table){
+		"settled": func(table *Table) { table.Settled(7, token) },
+		"revoked": func(table *Table) { table.Revoke([]queue.Holding{{Seq: 7, Take: 3}}) },
+		"delivered again": func(table *Table) {
+			table.Add(journal.Delivery{Take: 4}, []queue.Taken{{Message: &queue.Message{Seq: 7}}})
+		},
+	} {
+		table := new(Table)
+		table.Adopt(7, token, 2)
+		table.Adopt(7, token, 3)
+		before := table.Adopted()
+		if leave(table); before != 1 || table.Adopted() != 0 {
+			t.Errorf("%s: %d adopted jobs before and %d after, want 1 and 0", name, before, table.Adopted())
+		}
+	}
+}
