@@ -50,7 +50,7 @@ type Queue struct {
 	DeadLetters DeadLetters `yaml:"dead_letters"`
 	// If an agent is silent for this long, its jobs go to other agents. This is not a time limit for handlers.
 	AckWait time.Duration `yaml:"ack_wait" default:"30s" range:"100ms 1h"`
-	// Time limit for one attempt, even if the lease is extended. A job's Fairlead-Timeout header overrides this limit. Absent: no limit.
+	// Time limit for each run of the handler, even if the lease is extended. It starts again after a pause or a snooze. A job's Fairlead-Timeout header overrides this limit. Absent: no limit.
 	Timeout time.Duration `yaml:"timeout" range:"0s 8760h"`
 	// Keeps ended jobs with their attempts and output, but not their payload. `history: 24h` means `history: {max_age: 24h}`. Absent: off.
 	History *History `yaml:"history"`
@@ -316,7 +316,7 @@ type Schedule struct {
 	Data string `yaml:"data" as:"data"`
 	// The cost of each job, such as a number of tokens. Absent: 1.
 	Cost int64 `yaml:"cost" range:"1 1000000000"`
-	// Time limit for one attempt of each job. Absent: the queue's timeout.
+	// Time limit for each run of a job's handler. Absent: the queue's timeout.
 	Timeout time.Duration `yaml:"timeout" range:"0s 8760h"`
 	// The jobs' level. Default: the queue's current default_priority.
 	Priority *int `yaml:"priority" as:"level"`

@@ -1222,7 +1222,7 @@ components:
     At: {name: Fairlead-At, in: header, description: "deliver not before this time, within ten years; not with Fairlead-Delay", schema: {type: string, format: date-time}}
     TTL: {name: Fairlead-TTL, in: header, description: "after this long from now the job no longer starts, not even for a retry; above 0s, up to 3654d. Default: the queue's ttl", schema: {$ref: "#/components/schemas/Duration"}}
     Cost: {name: Fairlead-Cost, in: header, description: "what the job will use, such as tokens", schema: {type: integer, format: int64, minimum: 0, maximum: 1000000000, default: 1}}
-    Timeout: {name: Fairlead-Timeout, in: header, description: "time limit of one attempt, above 0s, up to 8760h. Default: the queue's timeout", schema: {$ref: "#/components/schemas/Duration"}}
+    Timeout: {name: Fairlead-Timeout, in: header, description: "time limit of one run of the handler, above 0s, up to 8760h. Default: the queue's timeout", schema: {$ref: "#/components/schemas/Duration"}}
     Compress: {name: Fairlead-Compress, in: header, description: store this one compressed, schema: {enum: [gzip]}}
     ContentType: {name: Content-Type, in: header, description: kept and handed to the consumer, schema: {type: string, maxLength: 1024}}
     Traceparent: {name: traceparent, in: header, description: kept and handed to the consumer, schema: {type: string, maxLength: 1024}}
@@ -1429,7 +1429,7 @@ components:
         max_attempts: {type: integer, format: int64, description: "0: no limit"}
         snoozes: {type: integer, format: int64, description: how often it was returned without using an attempt}
         dead_retry: {type: boolean, description: "true if the job was retried from the dead letters; else absent"}
-        timeout_at: {type: string, format: date-time, description: "when this attempt is revoked, however often it is extended"}
+        timeout_at: {type: string, format: date-time, description: "when this run is revoked, however often it is extended"}
         give_way_at: {type: string, format: date-time, description: "from this time on, ask between steps whether to give way. Absent without steps.give_way"}
     StepValue: {description: "any JSON value of up to 256 KiB"}
     StepLog:
