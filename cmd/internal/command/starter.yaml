@@ -20,7 +20,8 @@ queues:
     # timeout: 30m                   # a run that takes longer fails, whatever limit its framework has
     # plans:
     #   default: {in_flight: 10}     # the most jobs that one tenant runs at a time, on all workers together
-    # NATS reserves these sizes, 3840 MiB together. One tenant can use about half of each.
+    # These sizes are upper limits, 3840 MiB together. They set no disk space aside, but must fit into an
+    # external NATS's storage limit. One tenant can use about half of each.
     limits:
       max_bytes: 1GiB                # the jobs
       # max_schedules_per_key: 100   # let apps set this many schedules for each tenant
