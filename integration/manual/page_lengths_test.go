@@ -15,8 +15,8 @@ const mostWordsInGuide = 950
 
 // referencePages are looked up and not read through, so each is as long as its facts. So is any page named *-reference.md.
 var referencePages = []string{
-	"benchmarks.md", "clients.md", "go.md", "guarantees.md", "logs.md", "metrics.md", "node.md", "operations.md", "protocol.md",
-	"python.md", "replay.md", "ruby.md", "upgrading.md",
+	"benchmarks.md", "clients.md", "go.md", "guarantees.md", "logs.md", "metrics.md", "node.md", "older-releases.md",
+	"operations.md", "protocol.md", "python.md", "replay.md", "ruby.md", "upgrading.md",
 }
 
 func isReferencePage(file string) bool {
