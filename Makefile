@@ -21,7 +21,7 @@ demo: ## show order and shares
 	go run ./cmd/agent demo
 
 docs: ## generate the pages that are made of the code
-	go generate ./config
+	go generate ./config ./cmd/internal/command
 
 test: ## the quick tests, the real binary included
 	go test ./...
