@@ -30,6 +30,8 @@ import (
 //	<!-- doc: file NAME -->          the next block is the text of this file: it is written into the folder
 //	<!-- doc: schema NAME -->        the next block is JSON of this schema of docs/openapi.yaml
 //	<!-- doc: given NAME -->         the page needs NAME; the test decides what it is
+//	<!-- doc: read per tab -->       the page has tabs for Python and TypeScript, and is read once for each. A reading skips
+//	                                 the blocks in the other tab. In hidden blocks, $language is python or ts
 //	<!-- doc: not run: REASON -->    the next block, and its output, are for reading only
 //	<!-- doc: example NAME -->       the next four blocks are one example in Python, TypeScript, Go and Ruby
 //	<!-- doc: each
@@ -47,6 +49,7 @@ import (
 type page struct {
 	Name   string
 	Given  []string // what it asks for with a given directive
+	PerTab bool     // it is read once for each of tabLanguages
 	Blocks []block
 }
 
@@ -67,6 +70,7 @@ type block struct {
 
 	Example string // it is one language's version of this example
 	Each    bool   // an each directive
+	Tab     string // the title of the tab that it is in
 }
 
 // Read reads a page. name is what messages call it.
@@ -81,6 +85,7 @@ func readPage(file, name string) (*page, error) {
 var (
 	fence     = regexp.MustCompile("^( *)```([a-z]*)$")
 	directive = regexp.MustCompile(`^<!-- doc: ([a-z]+)(?:[: ]+(.*))?$`)
+	tabStart  = regexp.MustCompile(`^<details(?: open)?><summary>(.*)</summary>$`)
 	commands  = regexp.MustCompile(`(?m)^ *(\$ +)?(curl|fairlead|go (run|build|test|install)|nats (-s|pub|stream|consumer)|docker|kubectl) `)
 )
 
@@ -99,6 +104,10 @@ func parsePage(name, text string) (*page, error) {
 			err = p.block(fence.FindStringSubmatch(line))
 		case directive.MatchString(line):
 			err = p.directive(directive.FindStringSubmatch(line))
+		case tabStart.MatchString(line):
+			p.tab = tabStart.FindStringSubmatch(line)[1]
+		case line == "</details>":
+			p.tab = ""
 		case strings.HasPrefix(line, "<<<<<<< "), strings.HasPrefix(line, ">>>>>>> "):
 			err = p.errorf("two versions were not merged here")
 		case strings.HasPrefix(line, "<!-- doc"):
@@ -122,6 +131,7 @@ type parser struct {
 	pending bool
 	example string   // the latest example
 	tabs    []string // the languages that it still lacks
+	tab     string   // the title of the current tab
 }
 
 func (p *parser) errorf(format string, args ...any) error {
@@ -141,6 +151,11 @@ func (p *parser) directive(m []string) error {
 	switch verb {
 	case "given":
 		p.page.Given = append(p.page.Given, rest)
+		return nil
+	case "read":
+		if p.page.PerTab = true; rest != "per tab" {
+			return p.errorf("write: read per tab")
+		}
 		return nil
 	case "example":
 		if len(p.tabs) > 0 {
@@ -177,7 +192,7 @@ func (p *parser) directive(m []string) error {
 
 // hidden reads a run or each directive to its end.
 func (p *parser) hidden(each bool) error {
-	b := block{Line: p.at + 1, Lang: "sh", Hidden: true, Each: each, Exit: p.next.Exit}
+	b := block{Line: p.at + 1, Lang: "sh", Hidden: true, Each: each, Exit: p.next.Exit, Tab: p.tab}
 	p.next, p.pending = block{}, false
 	for ; p.at < len(p.lines); p.at++ {
 		if p.lines[p.at] == "-->" {
@@ -194,7 +209,7 @@ func (p *parser) hidden(each bool) error {
 func (p *parser) block(m []string) error {
 	b := p.next
 	p.next, p.pending = block{}, false
-	b.Line, b.Lang = p.at+1, m[2]
+	b.Line, b.Lang, b.Tab = p.at+1, m[2], p.tab
 	if !slices.Contains(languages, b.Lang) {
 		return p.errorf("the tests know nothing of the language %q", b.Lang)
 	}

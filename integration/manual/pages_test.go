@@ -66,13 +66,19 @@ func TestPages(t *testing.T) {
 		t.Errorf("%d blocks are not run, and at most %d may be", len(notRun), mostNotRun)
 	}
 	for _, p := range all {
-		t.Run(strings.ReplaceAll(p.Name, "/", "_"), func(t *testing.T) {
-			if isLongPage(p) {
-				harness.Slow(t)
-			}
-			harness.Parallel(t)
-			read(t, p)
-		})
+		each, err := readings(p)
+		if err != nil {
+			t.Error(err)
+		}
+		for _, reading := range each {
+			t.Run(strings.ReplaceAll(reading.Name, "/", "_"), func(t *testing.T) {
+				if isLongPage(p) {
+					harness.Slow(t)
+				}
+				harness.Parallel(t)
+				read(t, reading)
+			})
+		}
 	}
 }
 
@@ -124,7 +130,8 @@ func read(t *testing.T, p *page) {
 				harness.SkipUnlessCI(t, err.Error())
 			}
 			port := harness.FreePort(t)
-			replaced = append(replaced, "--port 5000", fmt.Sprint("--port ", port), "127.0.0.1:5000", fmt.Sprint("127.0.0.1:", port))
+			replaced = append(replaced, "--port 5000", fmt.Sprint("--port ", port), "127.0.0.1:5000", fmt.Sprint("127.0.0.1:", port),
+				"listen(5000", fmt.Sprint("listen(", port))
 		case "zod":
 			if _, err := os.Stat("../../clients/node/node_modules/zod"); err != nil {
 				harness.SkipUnlessCI(t, "zod is missing: run npm install in clients/node")
