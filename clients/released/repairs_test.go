@@ -16,11 +16,12 @@ type repair struct {
 }
 
 var (
-	before040 = []string{"e89be54", "7565c45"}
-	only030   = []string{"7565c45"}
-	only040   = []string{"faf87287"}
-	only060   = []string{"85292a10"}
-	since070  = releases[5:]
+	before040     = []string{"e89be54", "7565c45"}
+	only030       = []string{"7565c45"}
+	only040       = []string{"faf87287"}
+	only060       = []string{"85292a10"}
+	before090     = releases[:7]
+	only070And080 = releases[5:7]
 )
 
 var repairs = []repair{
@@ -57,11 +58,11 @@ var repairs = []repair{
 	// A delay whose time has passed means no wait.
 	{releases[1:6], "node/test/work.test.mjs", "wrong of [-1, NaN", "wrong of [-Infinity, NaN"},
 	// The limit of delays, sleeps and waits is ten years instead of 365 days.
-	{releases, "../client/work_test.go", `"8760h0m0s"`, `"87696h0m0s"`},
-	{since070, "../client/steps_test.go", "366*24*time.Hour", "3655*24*time.Hour"},
-	{since070, "conformance/pauses_test.go", `"63072000000"`, `"315792000000"`},
-	{since070, "node/test/steps.test.mjs", "'366d'", "'3655d'"},
-	{since070, "python/tests/test_steps.py", `365 days", message.sleep, "a", "366d"`, `ten years", message.sleep, "a", "3655d"`},
+	{before090, "../client/work_test.go", `"8760h0m0s"`, `"87696h0m0s"`},
+	{only070And080, "../client/steps_test.go", "366*24*time.Hour", "3655*24*time.Hour"},
+	{only070And080, "conformance/pauses_test.go", `"63072000000"`, `"315792000000"`},
+	{only070And080, "node/test/steps.test.mjs", "'366d'", "'3655d'"},
+	{only070And080, "python/tests/test_steps.py", `365 days", message.sleep, "a", "366d"`, `ten years", message.sleep, "a", "3655d"`},
 	// A pause reports no cost.
 	{only060, "node/test/steps.test.mjs", "[[], [], 0, [true]]", "[[], [], undefined, [true]]"},
 	// A sleep waits for the steps under way, so a step that waits for the pause would hang. These jobs give way instead.
