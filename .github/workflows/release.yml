@@ -13,7 +13,37 @@ defaults:
     shell: bash
 
 jobs:
+  # CI runs the programs and rolling upgrades of only three releases.
+  compatibility:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    container:
+      image: python:3.11-bookworm # as in ci.yml, because .ci/ruby installs packages of Debian 12 as root
+      options: --init
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0 # the tests build earlier releases from the history
+          persist-credentials: false
+      - run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: actions/setup-go@v6
+        with:
+          go-version: "1.26"
+          cache: false
+      - uses: actions/setup-node@v5
+        with:
+          node-version: "20"
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          micromamba-binary-path: /usr/local/bin/micromamba
+          init-shell: none
+          generate-run-shell: false
+      - run: .ci/run releases
+        env:
+          GOTOOLCHAIN: auto # a tool that .ci/run installs may need a newer Go
+
   build:
+    needs: compatibility
     runs-on: ubuntu-24.04
     timeout-minutes: 45
     steps:
