@@ -35,7 +35,7 @@ var foreignNames = []struct{ words, in, setting, note string }{
 	{"globalconcurrency maxinflight maxackpending", "", "queues[].limits.in_flight", ""},
 	{"ratelimit maxrate throttle", "", "queues[].limits.rate", ""},
 
-	{"handlertimeout jobtimeout processingtimeout timelimit", "", "queues[].timeout", ", the time limit for one attempt"},
+	{"handlertimeout jobtimeout processingtimeout timelimit", "", "queues[].timeout", ", the time limit for one run"},
 	{"timeout visibilitytimeout acktimeout ackdeadline lockduration", "", "capsules[].lease", ", the time that an app has for each delivery"},
 	{"ackwait leasettl", "capsules[]", "capsules[].lease", ", the time that an app has for each delivery"},
 	{"ttl retention retentionperiod", "queues[].dead_letters", "queues[].dead_letters.max_age", ""},

@@ -43,7 +43,7 @@ func TestUnknownKeys(t *testing.T) {
 		{"queue", "workers: 5", "unknown key: did you mean concurrency of a capsule?"},
 		{"root", "workers: 5", "unknown key: did you mean concurrency of a capsule?"},
 		{"queue", "visibility_timeout: 30s", "unknown key: did you mean " + lease + "?"},
-		{"queue", "job_timeout: 30s", "unknown key: did you mean timeout, the time limit for one attempt?"},
+		{"queue", "job_timeout: 30s", "unknown key: did you mean timeout, the time limit for one run?"},
 		{"capsule", "timeout: 30s", "unknown key: did you mean lease, the time that an app has for each delivery?"},
 		{"capsule", "ack_wait: 30s", "unknown key: did you mean lease, the time that an app has for each delivery?"},
 		{"queue", "lease: 30s", "unknown key: did you mean lease of a capsule?"},

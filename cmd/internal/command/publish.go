@@ -88,7 +88,7 @@ func addPublishFlags(command *cobra.Command) *publishFlags {
 	flags.StringVar(&f.at, "at", "", "delay the job until this time (RFC 3339)")
 	addDurationFlag(command, &f.message.TTL, "ttl", time.Millisecond, "the job expires after this long, and is not started or retried again")
 	flags.StringVar(&f.cost, "cost", "", "how much the job counts toward cost limits, such as its number of LLM tokens (default 1)")
-	addDurationFlag(command, &f.message.Timeout, "timeout", time.Millisecond, "time limit for each attempt (default: the queue's timeout setting)")
+	addDurationFlag(command, &f.message.Timeout, "timeout", time.Millisecond, "time limit for each run (default: the queue's timeout setting)")
 	flags.StringVar(&f.message.Compress, "compress", "", "set to gzip to compress the stored payload, even if the queue does not compress payloads")
 	flags.StringVar(&f.message.ContentType, "content-type", "", "content type, passed on to the worker")
 	flags.StringArrayVar(&f.headers, "header", nil, "application header NAME=VALUE, passed on to the worker; can be repeated")
