@@ -33,7 +33,7 @@ var storageTrials = []struct {
 			}
 		})
 	}},
-	{"ring", []string{"limits: {", "limits: {overflow: ring, "}, func(q *sharedQueue) {
+	{"ring", []string{"    limits:\n", "    limits:\n      overflow: ring\n"}, func(q *sharedQueue) {
 		q.publishQuiet(api.HeaderPriority, "low")
 		q.flood(func() { harness.Equal(q.T, "accepted jobs", q.offer(60, publishPath), 60) })
 		q.work(acks, ran("quiet", quietTries))
