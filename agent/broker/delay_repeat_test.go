@@ -121,7 +121,7 @@ func TestAMoverMentionsARefusalOnlyForTheNextCopy(t *testing.T) {
 		r.Delays.Enter = func(q config.Queue, m *nats.Msg, done func(wire.PubAck, error)) {
 			switch copies.Add(1) {
 			case 1:
-				done(wire.PubAck{}, wire.ErrQueueFull)
+				done(wire.PubAck{}, &wire.FullError{Reason: wire.FullMessages})
 			case 2:
 				done(wire.PubAck{}, wire.ErrOutcomeUnknown)
 			default:
