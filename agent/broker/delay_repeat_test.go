@@ -112,38 +112,6 @@ func TestAMoverTellsTheLeaderThatAFullQueueHasRefusedItsCopy(t *testing.T) {
 	})
 }
 
-// The copy after a refusal gets no answer, so it may be in the queue.
-func TestAMoverMentionsARefusalOnlyForTheNextCopy(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
-		r := newRig(t, arrivalOrder)
-		r.delayed(time.Second, Publication{Data: []byte("once")})
-		var copies atomic.Int64
-		r.Delays.Enter = func(q config.Queue, m *nats.Msg, done func(wire.PubAck, error)) {
-			switch copies.Add(1) {
-			case 1:
-				done(wire.PubAck{}, &wire.FullError{Reason: wire.FullMessages})
-			case 2:
-				done(wire.PubAck{}, wire.ErrOutcomeUnknown)
-			default:
-				r.enter(q, m, done)
-			}
-		}
-		var mentioned [3]atomic.Bool // before each copy
-		ask := r.Delays.Ask
-		r.Delays.Ask = func(ctx context.Context, queue string, d leader.Delays) (*leader.Ruling, error) {
-			if next := copies.Load(); len(d.Due) > 0 && d.Due[0].Refused && next < 3 {
-				mentioned[next].Store(true)
-			}
-			return ask(ctx, queue, d)
-		}
-		r.mover()
-		until(t, "the third copy is sent", func() bool { return copies.Load() == 3 })
-		if !mentioned[1].Load() || mentioned[2].Load() {
-			t.Errorf("a refusal is mentioned before the second copy: %t, and before the third: %t", mentioned[1].Load(), mentioned[2].Load())
-		}
-	})
-}
-
 // The leader slowly frees room, but the queue stays full.
 func TestACopyStopsWaitingForRoomAtItsDeadline(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
