@@ -42,7 +42,8 @@ type Case struct {
 
 const (
 	byTime         = "{by: time}"
-	spareByTime    = "{by: time, spare_slots: true, slow_start: true}"
+	spareByTime    = "{by: time, spare_slots: true}"
+	slowByTime     = "{by: time, spare_slots: true, slow_start: true}"
 	atomicCase     = "Publish/atomic"
 	baselineSuffix = "/baseline"
 )
@@ -73,7 +74,8 @@ var Cases = []Case{
 	{Name: "Work/handlers=512/other", Description: "two agents; 512 handlers use the agent that is not the leader", measure: (*bench).measureQueue, compareWith: "Work/handlers=512", tenants: 10, agents: 2, handlers: 512, nonLeader: true},
 	{Name: "Work/publishing", Description: "64 handlers process jobs while the jobs are still being published", measure: (*bench).measureQueue, compareWith: "Work/tenants=10", tenants: 10, publishDuringWork: true},
 	{Name: "Work/slots", Description: "64 handlers that fill their capsule's concurrency, as they do by default", measure: (*bench).measureQueue, compareWith: "Work/tenants=10", tenants: 10, allSlots: true},
-	{Name: "Work/slots/spare", Description: "handlers that fill their capsule, with the fair shares of workers that init sets", measure: (*bench).measureQueue, compareWith: "Work/slots", tenants: 10, allSlots: true, share: spareByTime},
+	{Name: "Work/slots/spare", Description: "handlers that fill their capsule, with fair shares of time and spare slots", measure: (*bench).measureQueue, compareWith: "Work/slots", tenants: 10, allSlots: true, share: spareByTime},
+	{Name: "Work/slots/slow-start", Description: "the same with the slow start, as init sets it", measure: (*bench).measureQueue, compareWith: "Work/slots", tenants: 10, allSlots: true, share: slowByTime},
 	{Name: "Work/slots/history", Description: "handlers that fill their capsule, with a job history", measure: (*bench).measureQueue, tenants: 10, allSlots: true, history: true},
 	{Name: "Work/steady/history", Description: "64 callers publish single jobs while 64 handlers work, with a job history", measure: (*bench).measureQueue, tenants: 10,
 		publishDuringWork: true, callers: publishers, allSlots: true, history: true},
