@@ -1,8 +1,8 @@
 package embedded
 
 import (
+	"go/build"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -10,7 +10,7 @@ import (
 
 // Only NATS's log tells of these failures, so an upgrade of NATS must not reword them unnoticed.
 func TestTheLogLinesThatStopWritesAreThoseOfNATS(t *testing.T) {
-	dir, err := exec.Command("go", "list", "-m", "-f", "{{.Dir}}", "github.com/nats-io/nats-server/v2").Output()
+	nats, err := build.Import("github.com/nats-io/nats-server/v2/server", ".", build.FindOnly)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -21,7 +21,7 @@ func TestTheLogLinesThatStopWritesAreThoseOfNATS(t *testing.T) {
 		{"jetstream.go", "JetStream out of %s resources, will be DISABLED", "JetStream out of File resources, will be DISABLED"},
 		{"jetstream.go", "Error recreating stream %q: %v", `  Error recreating stream "FL_Q_q": write meta.inf: no space left on device`},
 	} {
-		source, err := os.ReadFile(filepath.Join(strings.TrimSpace(string(dir)), "server", c.file))
+		source, err := os.ReadFile(filepath.Join(nats.Dir, c.file))
 		if err != nil || !strings.Contains(string(source), c.format) {
 			t.Errorf("%s of nats-server no longer logs %q (%v)", c.file, c.format, err)
 		}
