@@ -57,7 +57,7 @@ func clone(to string) error {
 	return runCommand("", nil, "git", "clone", "--quiet", strings.TrimSpace(string(top)), to)
 }
 
-// buildBinaries builds a static binary for each platform, and packs each into a tar.gz archive.
+// buildBinaries builds a static binary for each platform.
 func (r *release) buildBinaries() error {
 	for _, p := range r.platforms {
 		env := []string{"GOOS=" + p.os, "GOARCH=" + p.arch}
@@ -68,7 +68,14 @@ func (r *release) buildBinaries() error {
 		if err := r.readBuildInfo(r.binary(p)); err != nil {
 			return err
 		}
-		files := []entry{{name: "fairlead", path: r.binary(p), mode: 0o755}}
+	}
+	return nil
+}
+
+// archives packs each platform's binary into a tar.gz archive.
+func (r *release) archives() error {
+	for _, p := range r.platforms {
+		files := []entry{{name: "fairlead", path: r.binary(p), mode: 0o755}, {name: noticesName, path: r.file(noticesName), mode: 0o644}}
 		for _, name := range []string{"LICENSE", "README.md", "CHANGELOG.md"} {
 			files = append(files, entry{name: name, path: filepath.Join(r.source, name), mode: 0o644})
 		}
@@ -123,10 +130,18 @@ func (r *release) declaredVersion() (string, error) {
 // runCommand runs a program in dir, with env added to its environment. If the program fails, the error includes its
 // output.
 func runCommand(dir string, env []string, name string, args ...string) error {
+	_, err := commandOutput(dir, env, name, args...)
+	return err
+}
+
+// commandOutput is like [runCommand], and returns the program's standard output without the space around it.
+func commandOutput(dir string, env []string, name string, args ...string) (string, error) {
+	var stderr strings.Builder
 	cmd := exec.Command(name, args...)
-	cmd.Dir, cmd.Env = dir, append(os.Environ(), env...)
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return fmt.Errorf("%s %s: %w\n%s", name, strings.Join(args, " "), err, out)
+	cmd.Dir, cmd.Env, cmd.Stderr = dir, append(os.Environ(), env...), &stderr
+	out, err := cmd.Output()
+	if err != nil {
+		return "", fmt.Errorf("%s %s: %w\n%s%s", name, strings.Join(args, " "), err, out, &stderr)
 	}
-	return nil
+	return strings.TrimSpace(string(out)), nil
 }

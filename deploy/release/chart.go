@@ -24,6 +24,7 @@ func (r *release) chart() error {
 			files[i].path, files[i].data = "", chartVersions.ReplaceAll(about, []byte("$1: "+r.version))
 		}
 	}
+	files = append(files, entry{name: "fairlead/LICENSE", path: filepath.Join(r.source, "LICENSE"), mode: 0o644})
 	return writeTarGz(r.file("fairlead-%s.tgz", r.version), r.time, files)
 }
 

@@ -30,8 +30,8 @@ func (r *release) languageSteps(client string) ([]step, error) {
 	return steps, nil
 }
 
-// stage copies a language's fairlead-bin template into a new folder, adds the binaries, and returns the folder's path.
-// binaries maps each subfolder to the platform whose binary goes there.
+// stage copies a language's fairlead-bin template into a new folder, adds the binaries and their licences, and
+// returns the folder's path. binaries maps each subfolder to the platform whose binary goes there.
 func (r *release) stage(language string, binaries map[string]platform) (string, error) {
 	dir, err := os.MkdirTemp(filepath.Dir(r.source), language)
 	if err != nil {
@@ -40,8 +40,8 @@ func (r *release) stage(language string, binaries map[string]platform) (string, 
 	if err := os.CopyFS(dir, os.DirFS(filepath.Join(r.source, "deploy/bin", language))); err != nil {
 		return "", err
 	}
-	for _, path := range []string{"LICENSE", "deploy/bin/README.md"} {
-		if err := copyFile(filepath.Join(r.source, path), filepath.Join(dir, filepath.Base(path))); err != nil {
+	for _, path := range []string{filepath.Join(r.source, "LICENSE"), filepath.Join(r.source, "deploy/bin/README.md"), r.file(noticesName)} {
+		if err := copyFile(path, filepath.Join(dir, filepath.Base(path))); err != nil {
 			return "", err
 		}
 	}

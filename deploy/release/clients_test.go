@@ -30,6 +30,7 @@ func TestTheLanguagePackages(t *testing.T) {
 	r := &release{source: filepath.Join(t.TempDir(), "source"), dist: t.TempDir(), version: "0.2.0-rc.1", time: time.Unix(1e9, 0)}
 	r.platforms, _ = choosePlatforms("")
 	check(t, clone(r.source))
+	check(t, os.WriteFile(r.file(noticesName), []byte(placeholderNotices), 0o644))
 	for _, p := range r.platforms {
 		check(t, os.MkdirAll(filepath.Dir(r.binary(p)), 0o755))
 		check(t, os.WriteFile(r.binary(p), []byte("#!/bin/sh\necho "+p.os+"/"+p.arch+` "$@"`), 0o755))
@@ -63,6 +64,10 @@ func TestTheLanguagePackages(t *testing.T) {
 			`npm install --os darwin --cpu arm64 "$DIST"/fairlead-bin-[0-9]*.tgz; rm -r node_modules; npm ci --omit optional --ignore-scripts
 			mkdir mac; printf '#!/bin/sh\necho Darwin arm64' >mac/uname; chmod +x mac/uname`,
 			`node_modules/.bin/fairlead; PATH=$PWD/mac:$PATH node_modules/.bin/fairlead`, here + "\ndarwin/arm64\n",
+		},
+		"npm's trusted publishing needs the repository": {
+			`true`, `for p in "$DIST"/*.tgz; do tar -xzOf "$p" package/package.json | node -p 'JSON.parse(fs.readFileSync(0)).repository.url'; done`,
+			strings.Repeat("git+https://github.com/fairlead/fairlead.git\n", 6),
 		},
 		"npm for one platform": {`npm install "$DIST"/fairlead-bin-$(node -p 'process.platform + "-" + process.arch')-*.tgz`, `node_modules/.bin/fairlead`, here + "\n"},
 		"Yarn 4, with Plug'n'Play and with node_modules": {

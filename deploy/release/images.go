@@ -57,8 +57,8 @@ func (r *release) images() error {
 	return writeFile(r.file("fairlead_%s_image_oci.tar", r.version), func(w io.Writer) error { return writeTar(w, r.time, files) })
 }
 
-// image builds the container image for platform p. It holds only the binary, the root certificates and an unprivileged
-// user, and has no shell.
+// image builds the container image for platform p. It holds only the binary, its licences, the root certificates and an
+// unprivileged user, and has no shell.
 func (r *release) image(p platform) (v1.Image, error) {
 	var content bytes.Buffer
 	err := writeTar(&content, r.time, []entry{
@@ -71,6 +71,9 @@ func (r *release) image(p platform) (v1.Image, error) {
 		{name: "tmp/", mode: 0o1777},
 		{name: "usr/", mode: 0o755}, {name: "usr/local/", mode: 0o755}, {name: "usr/local/bin/", mode: 0o755},
 		{name: "usr/local/bin/fairlead", mode: 0o755, path: r.binary(p)},
+		{name: "usr/share/", mode: 0o755}, {name: "usr/share/doc/", mode: 0o755}, {name: "usr/share/doc/fairlead/", mode: 0o755},
+		{name: "usr/share/doc/fairlead/LICENSE", mode: 0o644, path: filepath.Join(r.source, "LICENSE")},
+		{name: "usr/share/doc/fairlead/" + noticesName, mode: 0o644, path: r.file(noticesName)},
 	})
 	if err != nil {
 		return nil, err

@@ -26,6 +26,7 @@ func packed(t *testing.T) *release {
 		platforms: []platform{{"linux", "amd64"}, {"linux", "arm64"}},
 	}
 	check(t, clone(r.source))
+	check(t, os.WriteFile(r.file(noticesName), []byte(placeholderNotices), 0o644))
 	var err error
 	r.version, err = r.declaredVersion()
 	check(t, err)

@@ -61,7 +61,7 @@ func run(dist, only, client string) error {
 // platform for one language, and to all platforms for a whole release.
 func plan(only, client string) (r *release, steps []step, err error) {
 	r = new(release)
-	steps = []step{{"binaries", r.buildBinaries}}
+	steps = []step{{"binaries", r.buildBinaries}, {"notices", r.notices}, {"archives", r.archives}}
 	if client == "" {
 		steps = append(steps, step{"packages", r.packages}, step{"images", r.images}, step{"chart", r.chart}, step{"SBOM", r.sbom})
 	} else if only == "" {

@@ -13,10 +13,10 @@ func TestABuildNeedsOnlyTheToolsOfItsLanguage(t *testing.T) {
 	const all = "[{linux amd64} {linux arm64} {darwin amd64} {darwin arm64}]"
 	here := fmt.Sprint([]platform{{runtime.GOOS, runtime.GOARCH}})
 	for _, c := range []struct{ tools, only, client, want string }{
-		{"python3", "", "python", here + " binaries python checksums"},
-		{"npm", "all", "node", all + " binaries node checksums"},
-		{"gem", "darwin/arm64", "ruby", "[{darwin arm64}] binaries ruby checksums"},
-		{"python3 npm gem", "", "", all + " binaries packages images chart SBOM python node ruby checksums"},
+		{"python3", "", "python", here + " binaries notices archives python checksums"},
+		{"npm", "all", "node", all + " binaries notices archives node checksums"},
+		{"gem", "darwin/arm64", "ruby", "[{darwin arm64}] binaries notices archives ruby checksums"},
+		{"python3 npm gem", "", "", all + " binaries notices archives packages images chart SBOM python node ruby checksums"},
 		{"python3", "", "", "the node packages need npm"},
 		{"python3", "", "ruby", "the ruby packages need gem"},
 		{"python3", "", "perl", `there are no packages for the client "perl"`},

@@ -59,6 +59,7 @@ func (r *release) packageInfo(p platform) *nfpm.Info {
 				// installed.sh writes this file. Unless the new rpm owns it, an upgrade from 0.8.0 removes it.
 				file("", "/etc/fairlead/fairlead.yaml", files.TypeRPMGhost, 0o644),
 				file(filepath.Join(r.source, "LICENSE"), "/usr/share/doc/fairlead/copyright", "", 0o644),
+				file(r.file(noticesName), "/usr/share/doc/fairlead/"+noticesName, "", 0o644),
 			},
 			Scripts: nfpm.Scripts{PostInstall: systemd("installed.sh"), PreRemove: systemd("removing.sh"), PostRemove: systemd("removed.sh")},
 			RPM:     nfpm.RPM{BuildHost: "fairlead", Group: "Applications/System"},

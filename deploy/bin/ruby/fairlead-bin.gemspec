@@ -1,6 +1,6 @@
 # frozen_string_literal: true
 
-# A release adds its version, the binary, README.md and LICENSE, and builds this gem once for each platform.
+# A release adds its version, the binary, README.md and the licences, and builds this gem once for each platform.
 Gem::Specification.new do |spec|
   spec.name = "fairlead-bin"
   spec.version = "0"
@@ -11,7 +11,7 @@ Gem::Specification.new do |spec|
   spec.homepage = "https://github.com/fairlead/fairlead"
   spec.metadata = { "rubygems_mfa_required" => "true" }
   spec.required_ruby_version = ">= 3.1"
-  spec.files = %w[libexec/fairlead README.md LICENSE]
+  spec.files = %w[libexec/fairlead README.md LICENSE THIRD_PARTY_NOTICES.txt]
   spec.bindir = "exe"
   spec.executables = ["fairlead"]
 end
