@@ -5,6 +5,7 @@ on:
     branches: [main]
   pull_request:
   workflow_dispatch:
+  workflow_call: # a release waits for all of this
 
 permissions:
   contents: read
@@ -79,13 +80,32 @@ jobs:
           STAGE: ${{ matrix.stage }}
           GOTOOLCHAIN: auto # a tool that .ci/run installs may need a newer Go
 
+  # The tests need Debian on x86-64. On the other platforms of a release, its binary runs the main job.
+  platform:
+    strategy:
+      fail-fast: false
+      matrix:
+        runner: [ubuntu-24.04-arm, macos-15, macos-15-intel]
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 20
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version: "1.26"
+          cache-dependency-path: release.sum
+      - run: deploy/release/build -o bin/fairlead ./cmd/fairlead
+      - run: .ci/smoke "$PWD/bin/fairlead"
+
   # Branch protection can require this one check. It must always run, because GitHub counts a skipped check as passed.
   ci:
-    needs: stage
+    needs: [stage, platform]
     if: always()
     runs-on: ubuntu-24.04
     timeout-minutes: 5
     steps:
-      - run: test "$RESULT" = success
+      - run: test "$RESULTS" = "success success"
         env:
-          RESULT: ${{ needs.stage.result }}
+          RESULTS: ${{ needs.stage.result }} ${{ needs.platform.result }}
