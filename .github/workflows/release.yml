@@ -1,9 +1,11 @@
-# Builds a release from a tag. This workflow passes actionlint, but has not run on GitHub yet.
+# Builds a release from a tag, and publishes it. A run that is started by hand on a branch only builds and checks.
+# This workflow passes actionlint, but has not run on GitHub yet.
 name: Release
 
 on:
   push:
     tags: ["v[0-9]+.[0-9]+.[0-9]+*"]
+  workflow_dispatch:
 
 permissions:
   contents: read
@@ -12,7 +14,13 @@ defaults:
   run:
     shell: bash
 
+env:
+  TWINE: twine==7.0.0
+
 jobs:
+  ci:
+    uses: ./.github/workflows/ci.yml
+
   # CI runs the programs and rolling upgrades of only three releases.
   compatibility:
     runs-on: ubuntu-24.04
@@ -43,7 +51,6 @@ jobs:
           GOTOOLCHAIN: auto # a tool that .ci/run installs may need a newer Go
 
   build:
-    needs: compatibility
     runs-on: ubuntu-24.04
     timeout-minutes: 45
     steps:
@@ -53,7 +60,8 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version-file: deploy/release/go.mod
+          go-version: "1.27" # release.mod names the patch that builds the binaries, and the scan demands the newest
+          check-latest: true
           cache: false # a release takes nothing from earlier runs
       - uses: actions/setup-python@v6
         with:
@@ -65,6 +73,7 @@ jobs:
         with:
           ruby-version: "3.1"
       - name: Check that the source declares the tag's version
+        if: github.ref_type == 'tag'
         run: |
           go test ./internal/version
           declared=v$(jq --raw-output .version clients/node/package.json)
@@ -73,14 +82,28 @@ jobs:
             exit 1
           fi
       - run: make release
+      - run: deploy/release/scan dist
+      - run: pip install "$TWINE" && deploy/release/verify dist
       - uses: actions/upload-artifact@v4
         with:
           name: dist
           path: dist/
           if-no-files-found: error
+          overwrite: true # in a second run
+      # The site's simulator is built from the same modules as the binary.
+      - run: make site && cp LICENSE dist/THIRD_PARTY_NOTICES.txt dist/site/
+      - uses: actions/upload-pages-artifact@v4
+        with:
+          name: site-${{ github.run_attempt }}
+          path: dist/site
+      - id: site
+        run: echo "name=site-$GITHUB_RUN_ATTEMPT" >>"$GITHUB_OUTPUT"
+    outputs:
+      site: ${{ steps.site.outputs.name }}
 
   attach:
-    needs: build
+    needs: [ci, compatibility, build]
+    if: github.ref_type == 'tag'
     runs-on: ubuntu-24.04
     timeout-minutes: 15
     permissions:
@@ -90,8 +113,18 @@ jobs:
         with:
           name: dist
       - run: sha256sum --check SHA256SUMS
-      - name: Create the release with its files and checksums
+      - name: Create the release with its files and checksums, unless an earlier run has attached the same files
         run: |
+          case $(gh release view "$GITHUB_REF_NAME" --json isDraft --jq .isDraft || true) in
+          true)
+            echo "$GITHUB_REF_NAME has a draft, perhaps from a run that was cut off: delete it, and run this job again" >&2
+            exit 1
+            ;;
+          false)
+            gh release download "$GITHUB_REF_NAME" --pattern SHA256SUMS --output - | diff - SHA256SUMS
+            exit
+            ;;
+          esac
           gh release create "$GITHUB_REF_NAME" ./* --verify-tag --prerelease="$PRERELEASE" --title "Fairlead ${GITHUB_REF_NAME#v}" \
             --notes "See the [changelog]($GITHUB_SERVER_URL/$GH_REPO/blob/$GITHUB_REF_NAME/CHANGELOG.md)."
         env:
@@ -99,34 +132,55 @@ jobs:
           GH_REPO: ${{ github.repository }}
           PRERELEASE: ${{ contains(github.ref_name, '-') }}
 
-  # This job stays off until the owner sets it up, as deploy/release/README.md describes. It skips pre-releases.
+  # This job and the next stay off until the owner sets them up, as deploy/release/OWNER.md describes. They skip pre-releases.
   publish:
     needs: attach
     if: vars.PUBLISH_PACKAGES == 'true' && !contains(github.ref_name, '-')
     runs-on: ubuntu-24.04
-    timeout-minutes: 15
+    timeout-minutes: 30
     environment: registries
     permissions:
+      contents: read
       id-token: write # the registries trust this workflow, so it needs no stored token
-    strategy:
-      fail-fast: false
-      matrix:
-        registry: [pypi, npm, rubygems]
+      packages: write
     steps:
+      - uses: actions/checkout@v5
+        with:
+          sparse-checkout: deploy/release
+          persist-credentials: false
       - uses: actions/download-artifact@v5
         with:
           name: dist
-      - if: matrix.registry == 'pypi'
-        run: mkdir dist && mv ./*.whl fairlead_client-*.tar.gz dist/
-      - if: matrix.registry == 'pypi'
-        uses: pypa/gh-action-pypi-publish@release/v1
-      - if: matrix.registry == 'npm'
-        uses: actions/setup-node@v5
+          path: dist
+      - uses: actions/setup-python@v6
+        with:
+          python-version: "3.11"
+      - uses: actions/setup-node@v5
         with:
           node-version: "24" # its npm supports trusted publishing
-      - if: matrix.registry == 'npm'
-        run: for package in ./fairlead-bin-*.tgz ./fairlead-node-*.tgz; do npm publish "$package"; done
-      - if: matrix.registry == 'rubygems'
-        uses: rubygems/configure-rubygems-credentials@v1.0.0
-      - if: matrix.registry == 'rubygems'
-        run: for package in ./*.gem; do gem push "$package"; done
+      - uses: ruby/setup-ruby@v1
+        with:
+          ruby-version: "3.1"
+      - run: pip install "$TWINE"
+      - name: Log in to the container registry
+        run: |
+          skopeo login --username "$GITHUB_ACTOR" --password-stdin ghcr.io <<<"$TOKEN"
+          helm registry login --username "$GITHUB_ACTOR" --password-stdin ghcr.io <<<"$TOKEN"
+        env:
+          TOKEN: ${{ github.token }}
+      - uses: rubygems/configure-rubygems-credentials@v1.0.0
+      - run: CONTAINER_REGISTRY="ghcr.io/${GITHUB_REPOSITORY_OWNER,,}" deploy/release/publish dist
+
+  site:
+    needs: [build, attach]
+    if: vars.PUBLISH_SITE == 'true' && !contains(github.ref_name, '-')
+    runs-on: ubuntu-24.04
+    timeout-minutes: 15
+    environment: github-pages
+    permissions:
+      id-token: write
+      pages: write
+    steps:
+      - uses: actions/deploy-pages@v4
+        with:
+          artifact_name: ${{ needs.build.outputs.site }}

@@ -26,12 +26,12 @@ func TestSystemdTakesTheUnit(t *testing.T) {
 		skipUnlessCI(t, "there is no systemd-analyze here")
 	}
 	file := write(t, t.TempDir(), "fairlead.service", unit)
-	said := must(t, nil, analyze, "verify", file)
+	said := must(t, nil, analyze, "verify", "--man=no", file)
 	if strings.TrimSpace(said) != "" {
 		t.Errorf("systemd-analyze verify says\n%s", said)
 	}
 	broken := write(t, t.TempDir(), "fairlead.service", strings.Replace(unit, "ProtectHome=yes", "ProtectHouse=yes", 1))
-	if said := must(t, nil, analyze, "verify", broken); !strings.Contains(said, "ProtectHouse") {
+	if said := must(t, nil, analyze, "verify", "--man=no", broken); !strings.Contains(said, "ProtectHouse") {
 		t.Error("the check does not find a setting that there is not")
 	}
 	level := regexp.MustCompile(`Overall exposure level[^:]*: ([0-9.]+)`).FindStringSubmatch(must(t, nil, analyze, "security", "--offline=true", file))

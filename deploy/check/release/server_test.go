@@ -25,10 +25,16 @@ func TestTheEmbeddedServerOfTheRelease(t *testing.T) {
 		t.Fatalf("the binary does not embed nats-server 2.15.4:\n%s", info)
 	}
 
-	tests := []string{"TestReleasedAndSourceBuildsShareAStore", "TestReleasedBuildKeepsDelayedJobsDeletedThroughAKill", "TestAFullDiskGetsNoPurge"}
+	server := filepath.Join(dir, "nats-server")
+	mustRun(t, repository, "deploy/release/build", "-buildvcs=false", "-ldflags=-s -w", "-o", server, "github.com/nats-io/nats-server/v2")
+
+	tests := []string{
+		"TestReleasedAndSourceBuildsShareAStore", "TestReleasedBuildKeepsDelayedJobsDeletedThroughAKill", "TestAFullDiskGetsNoPurge",
+		"TestARestoreReplacesStreamsThatFillTheAccountOfACluster",
+	}
 	recovery := exec.CommandContext(t.Context(), "go", "test", "-count=1", "-v", "-run", "^("+strings.Join(tests, "|")+")$", "./integration/recovery")
 	recovery.Dir = repository
-	recovery.Env = append(recovery.Environ(), "FAIRLEAD_BINARY="+binary, "LONG_TESTS=1")
+	recovery.Env = append(recovery.Environ(), "FAIRLEAD_BINARY="+binary, "NATS_SERVER_BINARY="+server, "LONG_TESTS=1")
 	out, err := recovery.CombinedOutput()
 	if err != nil || strings.Count(string(out), "--- PASS: ") != len(tests) {
 		t.Fatalf("the recovery tests on the released binary: %v\n%s", err, out)
