@@ -2,7 +2,10 @@ package agent
 
 import (
 	"context"
+	"slices"
 	"time"
+
+	"github.com/fairlead/fairlead/config"
 )
 
 // Successor says when the next agent will listen on a stopping agent's socket.
@@ -40,8 +43,11 @@ func (a *Agent) DrainForAdoption(ctx context.Context, next Successor) error {
 	} else if next == SuccessorUnknown && patience == defaultDrainTimeout {
 		patience = unknownPatience
 	}
+	needsLease := func(name string) bool {
+		return slices.ContainsFunc(settings.Queues, func(q config.Queue) bool { return q.Name == name && q.SingleActiveConsumer })
+	}
 	mustWait := func() bool {
-		running := book.Running()
+		running := book.Running(needsLease)
 		// Beside an external server, a standby on another host would get the lease, and run the job again.
 		return running.MayBeOrphaned || running.UnderLease && settings.NATS.Embedded == nil
 	}
@@ -51,7 +57,7 @@ func (a *Agent) DrainForAdoption(ctx context.Context, next Successor) error {
 	if n := book.InFlight(); n > 0 {
 		a.log.Info("running jobs stay with their workers, and the next agent adopts them", "jobs", n)
 	}
-	if book.Running().UnderLease { // the next holder would run the job again before its worker has reconnected
+	if book.Running(needsLease).UnderLease { // the next holder would run the job again before its worker has reconnected
 		a.node.Leases.Abandon()
 	}
 	return ctx.Err()

@@ -18,8 +18,9 @@ type Running struct {
 	UnderLease bool
 }
 
-// Running describes the jobs that apps are running now.
-func (b *Book) Running() (r Running) {
+// Running describes the jobs that apps are running now. needsLease reports whether a queue has a single active consumer,
+// which an adopted job does not show.
+func (b *Book) Running(needsLease func(queue string) bool) (r Running) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, e := range b.byToken { // order does not matter: any job decides
@@ -28,7 +29,7 @@ func (b *Book) Running() (r Running) {
 		}
 		wasAdopted := e.owner == noOwner{}
 		r.MayBeOrphaned = r.MayBeOrphaned || !wasAdopted && (e.session == nil || e.session.ID == "" || b.endsBeforeSuccessorLocked(e.session))
-		r.UnderLease = r.UnderLease || e.m.Tenure != nil
+		r.UnderLease = r.UnderLease || e.m.Tenure != nil || wasAdopted && needsLease(e.m.Queue)
 	}
 	return r
 }

@@ -132,6 +132,22 @@ func TestARestartWaitsForAJobThatCouldNotSafelyBeAdopted(t *testing.T) {
 	}
 }
 
+// An adopted job has no lease of its own, but the next holder of the queue's lease would still run it again.
+func TestASecondRestartWaitsForTheAdoptedJobOfASingleActiveConsumer(t *testing.T) {
+	harness.Slow(t)
+	harness.Parallel(t)
+	a := harness.StartAgent(t, harness.Settings{NATS: harness.StartNATS(t).URL, YAML: "agent: {drain_timeout: 1h}\nqueues: [{name: q, single_active_consumer: true}]\n"})
+	a.Publish("q", "")
+	d := a.App("q").Hold(1)[0]
+	a.Kill()
+	startRestartable(t, a)
+	harness.Eventually(t, "the job is adopted", harness.Timeout, func() bool { return a.SettleOne(d, api.Settlement{Result: api.Extend}) == api.StatusOK })
+	a.Signal(syscall.SIGINT)
+	time.Sleep(2 * time.Second) // the job's work outlasts the patience of a restart
+	harness.Equal(t, "the ack", a.SettleOne(d, api.Settlement{Result: api.Ack}), api.StatusOK)
+	harness.Equal(t, "the exit code", a.Wait(harness.Timeout), 0)
+}
+
 func TestOnlyAnAnnouncedRestartLeavesJobsBesideAnExternalServer(t *testing.T) {
 	for name, signal := range map[string]syscall.Signal{"restart": syscall.SIGINT, "stop": syscall.SIGTERM} {
 		t.Run(name, func(t *testing.T) {
