@@ -70,8 +70,8 @@ bench-cloud: ## speed with 2 ms syncs, 0.5 ms round trips, and one or three repl
 	@$(FAIRLEAD) bench --sync-time 2ms --rtt 0.5ms --messages 10000 --samples '$(or $(SAMPLES),50)' --rounds '$(or $(ROUNDS),1)' \
 		--run '$(or $(value CASES),$(CLOUD_CASES))' $(if $(BASELINE),--baseline '$(BASELINE)') -o table
 
-peers: ## speed beside BullMQ and Celery on Redis, as a table: JOBS=n ROUNDS=n BASELINE=binary ONLY=node|python
-	@./integration/peers/run $(if $(JOBS),--jobs '$(JOBS)') $(if $(ROUNDS),--rounds '$(ROUNDS)') $(if $(BASELINE),--baseline '$(BASELINE)') $(if $(ONLY),--only '$(ONLY)')
+peers: ## speed beside BullMQ and Celery on Redis, as a table: JOBS=n ROUNDS=n BASELINE=binary ONLY=node|python FAIRLEAD_BINARY=file
+	@./integration/peers/run $(if $(FAIRLEAD_BINARY),--agent '$(FAIRLEAD_BINARY)') $(if $(JOBS),--jobs '$(JOBS)') $(if $(ROUNDS),--rounds '$(ROUNDS)') $(if $(BASELINE),--baseline '$(BASELINE)') $(if $(ONLY),--only '$(ONLY)')
 
 SIZE ?= both
 scale: ## costs under load, as a table: ROW=name SIZE=usual|tenth|both
