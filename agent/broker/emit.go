@@ -52,18 +52,41 @@ func (c *Client) Emit(ctx context.Context, p Publication, subscribers []config.Q
 		return Receipt{}, err
 	}
 	if p.ID != "" {
-		// JetStream copies Nats-Msg-Id into the queues, and a queue drops a copy whose id it remembers. An id that is
-		// reused after the dedup window therefore needs a different Nats-Msg-Id. So an empty message first claims the
-		// id for the window, and its sequence becomes part of the event's Nats-Msg-Id. All emitters within the window
-		// derive the same value. If the agent dies after the claim, the claim alone suppresses no event.
-		claim, err := c.storeEvent(ctx, claimOfID)
-		if err != nil {
-			return Receipt{}, err
+		if earlier, err := c.claimEventID(ctx, claimOfID, m); err != nil || earlier.Duplicate {
+			return Receipt{Seq: earlier.Sequence, Duplicate: earlier.Duplicate}, err
 		}
-		m.Header[headers.MsgID] = []string{eventIDPrefix + strconv.FormatUint(claim.Sequence, 36) + ":" + name}
 	}
 	ack, err := c.storeEvent(ctx, m)
 	return Receipt{Seq: ack.Sequence, Duplicate: ack.Duplicate && p.ID != ""}, err
+}
+
+// claimEventID sets the Nats-Msg-Id of an event that has a publisher's id. If an earlier event holds that id, the result
+// is an ack that reports a duplicate, and the caller must not store the event.
+//
+// JetStream copies Nats-Msg-Id into the queues, and a queue drops a copy whose id it remembers. An id that is reused
+// after the dedup window therefore needs a different Nats-Msg-Id. So an empty message first claims the id for the
+// window, and its sequence becomes part of the event's Nats-Msg-Id. All emitters within the window derive the same
+// value. If the agent dies after the claim, the claim alone suppresses no event.
+//
+// The window of an earlier claim can end at any moment. The event stream would then accept a repeat as new, while a
+// queue still drops its copy. So an earlier claim is used only if no event has used it yet.
+func (c *Client) claimEventID(ctx context.Context, claimOfID, event *nats.Msg) (wire.PubAck, error) {
+	for unused := uint64(0); ; {
+		claim, err := c.storeEvent(ctx, claimOfID)
+		if err != nil {
+			return wire.PubAck{}, err
+		}
+		event.Header[headers.MsgID] = []string{eventIDPrefix + strconv.FormatUint(claim.Sequence, 36) + ":" + claimOfID.Header.Get(headers.MsgID)}
+		if !claim.Duplicate || claim.Sequence == unused {
+			return wire.PubAck{}, nil
+		}
+		if earlier, err := c.storeEvent(ctx, wire.ProbeOf(event)); !wire.IsUnknownID(err) {
+			return earlier, err
+		}
+		// Either no event has used the claim, or the stream has just forgotten both. An event is remembered for at least
+		// as long as its claim, so claiming again tells which.
+		unused = claim.Sequence
+	}
 }
 
 // checkSubscribers returns an error if one of the subscribed queues could not accept its copy of the event m, because
