@@ -21,6 +21,7 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/service/provision"
 	"github.com/fairlead/fairlead/agent/internal/service/status"
 	"github.com/fairlead/fairlead/agent/internal/service/steps"
+	"github.com/fairlead/fairlead/agent/internal/service/store"
 	"github.com/fairlead/fairlead/agent/metrics"
 	"github.com/fairlead/fairlead/agent/tracing"
 	"github.com/fairlead/fairlead/config"
@@ -141,7 +142,7 @@ func (a *Agent) start(ctx context.Context) error {
 	started := time.Now()
 	e := a.node.Settings().NATS.Embedded
 	if e != nil { // before the sockets, whose files the store's owner could not use either
-		if err := checkStoreOwner(string(storeFolderOf(e))); err != nil {
+		if err := store.FolderOf(e).CheckOwner(); err != nil {
 			return err
 		}
 	}
@@ -149,7 +150,7 @@ func (a *Agent) start(ctx context.Context) error {
 	// disturb that one.
 	if err := a.listen(); err != nil {
 		if e != nil {
-			err = errors.Join(err, storeFolderOf(e).checkUnused())
+			err = errors.Join(err, store.FolderOf(e).CheckUnused())
 		}
 		return err
 	}
@@ -159,7 +160,9 @@ func (a *Agent) start(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	a.openStoreSocket(client)
+	if e != nil && a.o.InProcess == nil {
+		a.servers.store = store.OpenSocket(e, client, a.log)
+	}
 	hooks := node.Hooks{Duplicate: a.fail, Reconnected: a.reconciler.Reconnected, DefinitionsChanged: a.reconciler.DefinitionsChanged}
 	if err := a.node.Join(client, started, hooks); err != nil {
 		return err
@@ -169,8 +172,8 @@ func (a *Agent) start(ctx context.Context) error {
 	a.startLeaderDuties(a.node.Settings().Queues)
 	a.node.Go(a.node.WatchProblems)
 	if e != nil {
-		storeFolderOf(e).recordAddress(a.node.Settings().Listen.Socket)
-		a.node.Go(a.watchDisk)
+		store.FolderOf(e).RecordAddress(a.node.Settings().Listen.Socket)
+		a.node.Go(func() { store.WatchDisk(a.node.Life, client, a.log) })
 	}
 	a.node.Go(a.node.SweepAdHoc)
 	a.node.Go(a.emitter.WatchSubscriptions)
@@ -196,9 +199,9 @@ func (a *Agent) start(ctx context.Context) error {
 // background.
 func (a *Agent) connect(ctx context.Context) (*broker.Client, error) {
 	cfg := a.node.Settings()
-	server, err := prepareStore(cfg, a.log)
+	server, err := store.Prepare(cfg, a.log)
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("%w: %w", ErrBroker, err)
 	}
 	largest := slices.MaxFunc(cfg.Queues, func(a, b config.Queue) int { return cmp.Compare(a.Limits.MaxPayload, b.Limits.MaxPayload) })
 	client, err := broker.Connect(ctx, broker.Options{
@@ -299,7 +302,7 @@ func (a *Agent) shutDown(ctx context.Context) error {
 	// Return the jobs that were still on their way to an app during the first ReturnAll.
 	errs = append(errs, a.node.ReturnAll(ctx))
 	a.node.Book.Close()
-	a.servers.store.close()
+	a.servers.store.Close()
 	errs = append(errs, a.node.Leave(ctx))
 	// The probes stop last, so that /livez succeeds for as long as the process is alive.
 	errs = append(errs, a.servers.stopProbes(ctx))

@@ -4,14 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
-	"syscall"
 
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/fairlead/fairlead/agent/broker/embedded"
 	"github.com/fairlead/fairlead/agent/broker/wire"
 	"github.com/fairlead/fairlead/agent/internal/backup"
+	"github.com/fairlead/fairlead/agent/internal/service/store"
 	"github.com/fairlead/fairlead/config"
 )
 
@@ -27,52 +26,24 @@ type BackupSummary = backup.Summary
 //
 // On the disk of an embedded store, CreateBackup fails before it takes the room that new jobs need.
 func CreateBackup(ctx context.Context, cfg *config.Config, dir string, progress func(line string)) (BackupSummary, error) {
-	var running serverDialer
+	var running store.Dialer
 	connection := *cfg
 	if e := cfg.NATS.Embedded; e != nil && embedded.InUse(e.StoreDir) {
 		var err error
-		if running, err = reachRunningServer(*e); err != nil {
+		if running, err = store.Reach(e); err != nil {
 			return BackupSummary{}, err
 		}
 		connection.NATS.Embedded = nil
-	} else if e != nil && storeFolderOf(e).isEmpty() {
-		return BackupSummary{}, fmt.Errorf("there is no store in %s, so there is nothing to back up: check nats.embedded.store_dir; a relative path starts at the working folder", storeFolderOf(e))
+	} else if e != nil && store.FolderOf(e).IsEmpty() {
+		return BackupSummary{}, fmt.Errorf("there is no store in %s, so there is nothing to back up: check nats.embedded.store_dir; a relative path starts at the working folder", store.FolderOf(e))
 	}
 	client, err := connectOnce(ctx, &connection, hclog.NewNullLogger(), running)
 	if err != nil {
 		return BackupSummary{}, err
 	}
 	defer client.Close()
-	summary, err := backup.New(client.Wire(), client.Streams, withStoreFolder(cfg), progress).Create(ctx, dir)
+	summary, err := backup.New(client.Wire(), client.Streams, store.WithFolder(cfg), progress).Create(ctx, dir)
 	return summary, adviseOnPermissions(err, "--backup")
-}
-
-// reachRunningServer returns a dialer for the embedded server of a running agent. It prefers the store's socket. The
-// server's port is the fallback for an agent that has no such socket, such as an older one.
-func reachRunningServer(e config.Embedded) (serverDialer, error) {
-	path := storeSocketPath(e.StoreDir)
-	conn, err := net.Dial("unix", path)
-	if err == nil {
-		conn.Close()
-		return socketDialer{"unix", path}, nil
-	}
-	if _, port, _ := net.SplitHostPort(e.Listen); port != "" && port != "0" {
-		return socketDialer{"tcp", localAddress(e.Listen)}, nil
-	}
-	if errors.Is(err, syscall.EINVAL) {
-		err = errors.New("the path of store_dir is too long for a socket")
-	}
-	return nil, fmt.Errorf("the store %s is in use, and the backup cannot connect to its embedded NATS server (%w): restart the agent if it is older than this command, or set nats.embedded.listen, or stop the agent", storeFolderOf(&e), err)
-}
-
-// localAddress returns the address to dial to reach a local listener. It replaces an empty or wildcard host with
-// 127.0.0.1.
-func localAddress(listen string) string {
-	host, port, _ := net.SplitHostPort(listen)
-	if host == "" || net.ParseIP(host).IsUnspecified() {
-		host = "127.0.0.1"
-	}
-	return net.JoinHostPort(host, port)
 }
 
 // RestoreBackup restores the backup that [CreateBackup] wrote to dir. It fails without changing anything in these
@@ -91,13 +62,13 @@ func RestoreBackup(ctx context.Context, cfg *config.Config, dir string, replace 
 		return BackupSummary{}, fmt.Errorf("%w; nothing was changed", err)
 	}
 	if e := cfg.NATS.Embedded; e != nil {
-		switch store := storeFolderOf(e); {
-		case embedded.InUse(string(store)):
-			return BackupSummary{}, fmt.Errorf("an agent is using the store %s: stop the agent before you restore; nothing was changed", store)
-		case store.isEmpty():
-			progress("creating a new, empty store in " + string(store))
+		switch folder := store.FolderOf(e); {
+		case embedded.InUse(string(folder)):
+			return BackupSummary{}, fmt.Errorf("an agent is using the store %s: stop the agent before you restore; nothing was changed", folder)
+		case folder.IsEmpty():
+			progress("creating a new, empty store in " + string(folder))
 		default:
-			progress("restoring into the store " + string(store))
+			progress("restoring into the store " + string(folder))
 		}
 	}
 	client, err := connectOnce(ctx, cfg, hclog.NewNullLogger(), nil)
@@ -105,7 +76,7 @@ func RestoreBackup(ctx context.Context, cfg *config.Config, dir string, replace 
 		return BackupSummary{}, err
 	}
 	defer client.Close()
-	summary, err := backup.New(client.Wire(), client.Streams, withStoreFolder(cfg), progress).Restore(ctx, verified, replace)
+	summary, err := backup.New(client.Wire(), client.Streams, store.WithFolder(cfg), progress).Restore(ctx, verified, replace)
 	return summary, adviseOnPermissions(err, "--restore")
 }
 

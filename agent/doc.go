@@ -7,6 +7,7 @@
 //	status     reports for the API, the metrics and the dashboard
 //	provision  creates and audits the streams;  cron: schedules;  events: topics
 //	node       the NATS connection, a member of each queue, the capsules and the delivery registry
+//	store      the folder of an embedded server: its owner, its disk and its socket for backups
 //
 // A member is this agent's participant in one queue, and may be that queue's leader. A capsule serves an app's pulls
 // from a list of queues. Requests take these paths:

@@ -13,20 +13,21 @@ import (
 
 	"github.com/fairlead/fairlead/agent/broker"
 	"github.com/fairlead/fairlead/agent/group"
+	"github.com/fairlead/fairlead/agent/internal/service/store"
 	"github.com/fairlead/fairlead/config"
 )
 
 // connectOnce connects to NATS for a one-off command. Unlike an agent, it gives up if NATS is unreachable for five
 // seconds. If running is not nil, it connects through it instead of dialing cfg's servers.
-func connectOnce(ctx context.Context, cfg *config.Config, log hclog.Logger, running serverDialer) (*broker.Client, error) {
+func connectOnce(ctx context.Context, cfg *config.Config, log hclog.Logger, running store.Dialer) (*broker.Client, error) {
 	if e := cfg.NATS.Embedded; e != nil {
-		if err := checkStoreOwner(string(storeFolderOf(e))); err != nil {
+		if err := store.FolderOf(e).CheckOwner(); err != nil {
 			return nil, err
 		}
 	}
-	server, err := prepareStore(cfg, log)
+	server, err := store.Prepare(cfg, log)
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("%w: %w", ErrBroker, err)
 	}
 	began := time.Now()
 	connectCtx, cancel := context.WithTimeout(ctx, 5*time.Second)

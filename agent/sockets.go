@@ -11,6 +11,7 @@ import (
 	"github.com/fairlead/fairlead/agent/dashboard"
 	"github.com/fairlead/fairlead/agent/internal/service/node"
 	"github.com/fairlead/fairlead/agent/internal/service/status/probes"
+	"github.com/fairlead/fairlead/agent/internal/service/store"
 	"github.com/fairlead/fairlead/agent/socket"
 	"github.com/fairlead/fairlead/agent/tcp"
 	"github.com/fairlead/fairlead/config"
@@ -22,7 +23,7 @@ type servers struct {
 	probes            *tcp.Server       // nil if the probes are disabled
 	dashboardListener net.Listener      // nil if the dashboard is disabled
 	dashboard         *dashboard.Server // nil until serve is called
-	store             *storeSocket      // nil without an embedded server
+	store             *store.Socket     // nil without an embedded server
 	serving           chan struct{}     // closed when the sockets answer
 }
 

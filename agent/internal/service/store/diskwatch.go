@@ -1,6 +1,13 @@
-package agent
+package store
 
-import "time"
+import (
+	"context"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/fairlead/fairlead/agent/broker"
+)
 
 const (
 	// diskWatchInterval is how often the agent looks at the latest measurement of an embedded server's disk.
@@ -12,27 +19,27 @@ const (
 	diskRecoveryTime = time.Minute
 )
 
-// watchDisk logs that the embedded server's disk is short, for an operator who reads no status. It blocks until the
-// agent stops.
-func (a *Agent) watchDisk() {
+// WatchDisk logs that the embedded server's disk is short, for an operator who reads no status. It blocks until ctx
+// ends.
+func WatchDisk(ctx context.Context, client *broker.Client, log hclog.Logger) {
 	tick := time.NewTicker(diskWatchInterval)
 	defer tick.Stop()
 	var shortage diskShortage
 	for {
 		select {
 		case <-tick.C:
-		case <-a.node.Life.Done():
+		case <-ctx.Done():
 			return
 		}
-		if failed, _ := a.node.Client.StorageProblems(""); failed != "" {
+		if failed, _ := client.StorageProblems(""); failed != "" {
 			continue // that is logged as a problem of the queues, and there is no measurement
 		}
-		warning := a.node.Client.DiskWarning()
+		warning := client.DiskWarning()
 		switch warn, over := shortage.observe(warning != "", time.Now()); {
 		case warn:
-			a.log.Warn("the store's disk is running short", "problem", warning)
+			log.Warn("the store's disk is running short", "problem", warning)
 		case over:
-			a.log.Info("the store's disk has room again")
+			log.Info("the store's disk has room again")
 		}
 	}
 }

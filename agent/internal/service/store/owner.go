@@ -1,4 +1,4 @@
-package agent
+package store
 
 import (
 	"errors"
@@ -15,9 +15,9 @@ import (
 )
 
 const (
-	// storeLockFile and storeDataDir are what an embedded server keeps in its store_dir. Anything else there may be the
+	// lockFile and dataDir are what an embedded server keeps in its store_dir. Anything else there may be the
 	// operator's.
-	storeLockFile, storeDataDir = "fairlead.lock", "jetstream"
+	lockFile, dataDir = "fairlead.lock", "jetstream"
 	// mostNamedFiles is how many foreign files an error names.
 	mostNamedFiles = 3
 )
@@ -25,16 +25,17 @@ const (
 // serverFileTypes are the extensions of the files that the server opens. It ignores others, such as an operator's notes.
 var serverFileTypes = []string{".blk", ".dat", ".db", ".inf", ".lock", ".sum", ".tmp"}
 
-// checkStoreOwner returns an error if this process must not open the embedded store, because of who owns its files:
+// CheckOwner returns an error if this process must not open the embedded store, because of who owns its files:
 //
 //   - Root must not open a store that another user's agent has created. That agent could not read root's files.
 //   - Another user must be able to use all files. The server would start without the streams that it cannot load.
-func checkStoreOwner(storeDir string) error {
+func (f Folder) CheckOwner() error {
+	storeDir := string(f)
 	if os.Geteuid() != 0 {
 		return checkForeignFiles(storeDir)
 	}
 	// The folder's own owner proves nothing, because a volume may belong to anyone. The first server creates this file.
-	uid, known := ownerOf(filepath.Join(storeDir, storeLockFile))
+	uid, known := ownerOf(filepath.Join(storeDir, lockFile))
 	if !known || uid == 0 {
 		return nil // the server reports a folder that it cannot use
 	}
@@ -64,7 +65,7 @@ func checkForeignFiles(storeDir string) error {
 		}
 		return nil
 	}
-	for _, name := range []string{storeLockFile, storeDataDir} {
+	for _, name := range []string{lockFile, dataDir} {
 		_ = fs.WalkDir(os.DirFS(storeDir), name, visit) // visit returns no error
 	}
 	if len(foreign) == 0 {
