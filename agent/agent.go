@@ -40,6 +40,8 @@ type Options struct {
 	// CreateQueues makes a publish or a pull with an unknown name create a queue and a capsule, with the settings of
 	// [config.DevAgent]. It is meant for development.
 	CreateQueues bool
+	// Temporary says that the store or the socket ends with this agent, so no worker can take a job to the next one.
+	Temporary bool
 	// CallerLogsReady makes Start log "listening" instead of "ready". Set it if the caller waits for [Agent.Ready]
 	// after Start, and then logs "ready" itself.
 	CallerLogsReady bool
@@ -191,6 +193,7 @@ func (a *Agent) start(ctx context.Context) error {
 			a.log.Warn("starting without NATS: publishes are refused and pulls wait until it is reachable", "error", c.LastError)
 		}
 	}
+	a.node.Inherit()
 	a.serve()
 	return nil
 }
@@ -277,7 +280,7 @@ func (a *Agent) Drain(ctx context.Context) error {
 }
 
 // Stop shuts the agent down without waiting for running jobs. It returns those jobs to their queues, closes and removes
-// the sockets, and deletes the agent's heartbeats. Call [Agent.Drain] first for a graceful shutdown.
+// the sockets, and deletes the agent's heartbeats. Call [Agent.Drain] or [Agent.DrainToStop] first for a graceful shutdown.
 //
 // Stop blocks until the shutdown is complete, and ctx limits the wait at each step. It can be called several times.
 func (a *Agent) Stop(ctx context.Context) (err error) {
@@ -294,13 +297,13 @@ func (a *Agent) shutDown(ctx context.Context) error {
 	a.reporter.Overviews.Stop()
 	errs := []error{a.servers.stopDashboard(ctx)}
 	a.node.StopBackground()
-	errs = append(errs, a.node.ReturnAll(ctx))
+	errs = append(errs, a.releaseJobs(ctx))
 	errs = append(errs, a.servers.stopSockets(ctx)...)
 	for c := range a.node.Roster().Capsules() { // order does not matter: the capsules are independent
 		c.Stop()
 	}
-	// Return the jobs that were still on their way to an app during the first ReturnAll.
-	errs = append(errs, a.node.ReturnAll(ctx))
+	// Return the jobs that were still on their way to an app during the first call.
+	errs = append(errs, a.releaseJobs(ctx))
 	a.node.Book.Close()
 	a.servers.store.Close()
 	errs = append(errs, a.node.Leave(ctx))

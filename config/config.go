@@ -40,8 +40,10 @@ type Agent struct {
 	ID string `yaml:"id" as:"agent"` // if absent, Parse leaves it empty and Load generates it
 	// MadeUp is true if Load generated the ID because the file sets none.
 	MadeUp bool
-	// How long a stopping agent waits for jobs to finish. With 0s, jobs return to the queue at once. With an embedded server, they stay with their workers instead, and the default wait can end after 5s.
+	// How long a stopping agent waits for jobs to finish. With 0s, jobs return to the queue at once. With an embedded server, they stay with their workers instead, and the wait can end after 5s unless you set this.
 	DrainTimeout time.Duration `yaml:"drain_timeout" default:"30s" range:"0s 24h"`
+	// DrainTimeoutSet is true if the file sets drain_timeout, even to its default.
+	DrainTimeoutSet bool `json:"-"`
 	// How often the agent polls an empty queue. The leader notifies agents of new jobs, so polling matters only if a notification is lost.
 	PollInterval time.Duration `yaml:"poll_interval" default:"250ms" range:"10ms 1m"`
 }

@@ -174,6 +174,7 @@ func TestSchemaDefaultsAreTheParsersDefaults(t *testing.T) {
 	}
 	want := defaultConfig()
 	want.Capsules[0].FollowsSlots = false // its concurrency is written
+	want.Agent.DrainTimeoutSet = true
 	diff(t, mustParse(t, string(text)), want)
 }
 

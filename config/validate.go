@@ -13,6 +13,7 @@ import (
 
 // validate fills in the defaults that depend on other settings, and checks the rules that involve several settings.
 func (d *decoder) validate(c *Config) {
+	c.Agent.DrainTimeoutSet = d.isSet("agent.drain_timeout")
 	if d.isSet("nats") && !d.dev {
 		d.checkNATS(&c.NATS)
 	}

@@ -5,10 +5,7 @@ import (
 	"context"
 
 	"github.com/fairlead/fairlead/agent/broker/deadletters"
-	"github.com/fairlead/fairlead/agent/broker/headers"
-	"github.com/fairlead/fairlead/agent/broker/wire"
 	"github.com/fairlead/fairlead/agent/internal/nats/stepstore"
-	"github.com/fairlead/fairlead/agent/queue"
 	"github.com/fairlead/fairlead/config"
 )
 
@@ -20,15 +17,13 @@ func (c *Client) Steps(queue string) *stepstore.Store {
 // StepOwner returns the owner of the steps of the delivered job m. If only the job's token is known, it reads the job
 // from the queue's stream. ok is false if the job is no longer there.
 func (c *Client) StepOwner(ctx context.Context, def *config.Queue, m *Message) (_ stepstore.Owner, ok bool, err error) {
-	if !m.EnqueuedAt.IsZero() {
-		return stepstore.OwnerOf(m.Key, m.Seq, m.EnqueuedAt, m.StepsOf), true, nil
+	if m.EnqueuedAt.IsZero() {
+		m = &Message{Queue: m.Queue, Seq: m.Seq}
+		if err := c.Describe(ctx, def, m); m.EnqueuedAt.IsZero() {
+			return stepstore.Owner{}, false, err
+		}
 	}
-	stored, err := c.wire.Read(ctx, c.names.Stream(m.Queue), wire.Look{Seq: m.Seq})
-	if stored == nil {
-		return stepstore.Owner{}, false, err
-	}
-	key := queue.AddressOf(def, stored.Subject[len(c.names.SubjectPrefix(m.Queue)):]).Key
-	return stepstore.OwnerOf(key, m.Seq, stored.Time, headers.ReadOwn(stored.Header).StepsOf), true, nil
+	return stepstore.OwnerOf(m.Key, m.Seq, m.EnqueuedAt, m.StepsOf), true, nil
 }
 
 // KeepSteps prepares the dead letter d so that its retry continues its steps, if it has any. Errors wrap those of

@@ -38,16 +38,17 @@ func (d *declaration) overdue() int {
 	return min(d.handlers.Overdue(), d.slots)
 }
 
-func (k *capacity) concurrency() int {
+// concurrency returns the limit. A worker that is full of adopted jobs sends no pull, so it has not declared its slots.
+// Those jobs must not take the slots that other workers have declared.
+func (k *capacity) concurrency(adopted int) int {
 	if !k.followsSessions {
 		return k.configured
 	}
-	return max(k.configured, min(k.declared, api.MaxSlots))
+	return max(k.configured, min(k.declared+adopted, api.MaxSlots))
 }
 
-// declare records a new pull, and how many jobs its session can run at once (r.Slots). It updates the capsule's
-// concurrency limit. The record is removed when the session ends. declare returns that record, or nil if the session has
-// never declared its slots.
+// declare records a new pull, and how many jobs its session can run at once (r.Slots). The record is removed when the
+// session ends. declare returns that record, or nil if the session has never declared its slots.
 func (c *Capsule) declare(r *Request) *declaration {
 	k, session := &c.capacity, r.Session
 	d := k.sessions[session]
@@ -66,7 +67,6 @@ func (c *Capsule) declare(r *Request) *declaration {
 	if r.Slots != 0 {
 		k.declared += r.Slots - d.slots
 		d.slots = r.Slots
-		c.concurrency = k.concurrency()
 	}
 	return d
 }
@@ -91,7 +91,6 @@ func (c *Capsule) undeclare(session context.Context) {
 		d.unwatch()
 		k.declared -= d.slots
 		delete(k.sessions, session)
-		c.concurrency = k.concurrency()
 	}
 }
 
@@ -102,10 +101,7 @@ func (c *Capsule) SetConcurrency(n int) { c.SetCapacity(n, false) }
 // SetCapacity limits the capsule to n running jobs. If the follow argument is true, n is only a minimum, and the limit
 // grows to the total number of jobs that the connected workers say they can run.
 func (c *Capsule) SetCapacity(n int, follow bool) {
-	c.update(func(time.Time) {
-		c.capacity.configured, c.capacity.followsSessions = n, follow
-		c.concurrency = c.capacity.concurrency()
-	})
+	c.update(func(time.Time) { c.capacity.configured, c.capacity.followsSessions = n, follow })
 }
 
 // Concurrency returns the current limit on the capsule's jobs in flight.

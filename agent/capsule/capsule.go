@@ -151,6 +151,7 @@ type source struct {
 	trial           trial
 	returns         returns
 	load            inflight.Load
+	adopting        int           // see Reserve
 	advice          queue.Advice  // the leader's advice about jobs that need isolation
 	accepted        queue.Accepts // which isolated jobs the last take accepted
 	passedOverSince time.Time     // since when only other queues have been served; zero after this one's turn
@@ -210,6 +211,7 @@ func (c *Capsule) update(change func(now time.Time)) {
 	c.updateLastLimited(now)
 	c.advanceFailures(now)
 	change(now)
+	c.concurrency = c.capacity.concurrency(c.adoptedJobs())
 	c.working = c.inFlight() > 0
 	c.updateFullSince(now)
 	c.updateLastLimited(now)
@@ -361,10 +363,10 @@ func (c *Capsule) allSettled() bool {
 }
 
 // hasUncertainQueue reports whether any queue might have jobs that the capsule cannot fetch yet. Either the queue had no
-// leader when it was last polled, or jobs are on their way back to it.
+// leader when it was last polled, or jobs are on their way back to it, or one of its jobs is being adopted.
 func (c *Capsule) hasUncertainQueue(now time.Time) bool {
 	for _, s := range c.sources {
-		if s.leaderless || s.returns.pending(now) {
+		if s.leaderless || s.returns.pending(now) || s.adopting > 0 {
 			return true
 		}
 	}

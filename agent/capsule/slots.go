@@ -26,10 +26,10 @@ type offer struct {
 }
 
 // inFlight returns the number of the capsule's running jobs. The number can decrease at any moment, but only
-// Capsule.assign increases it.
+// Capsule.assign and [Capsule.Reserve] increase it.
 func (c *Capsule) inFlight() (n int) {
 	for _, s := range c.sources {
-		n += s.load.Jobs()
+		n += s.load.Jobs() + s.adopting
 	}
 	return n
 }
@@ -37,7 +37,7 @@ func (c *Capsule) inFlight() (n int) {
 // busySlots is like inFlight, but leaves out the jobs whose acks are on their way to the leader.
 func (c *Capsule) busySlots() (n int) {
 	for _, s := range c.sources {
-		n += s.load.Busy()
+		n += s.load.Busy() + s.adopting
 	}
 	return n
 }
@@ -112,7 +112,8 @@ func (c *Capsule) assign(s *source, messages []*broker.Message, now time.Time) {
 	slowed, probe := c.isSlowed(s), c.pickProbe(s, messages, now)
 	for _, m := range messages {
 		var p *pull
-		if (!slowed || m == probe) && !s.trial.hasJob() {
+		// An adoption may have taken the slot while the job was on its way.
+		if (!slowed || m == probe) && !s.trial.hasJob() && (c.adoptedJobs() == 0 || c.busySlots() < c.concurrency) {
 			p = c.claimSlot(s, m.Job)
 		}
 		if p == nil {

@@ -65,13 +65,14 @@ func (c *Capsule) shouldPoll(s *source, now time.Time) bool {
 
 // awaitsSettlements reports whether the capsule must delay polling queue s until the job results (settlements) that
 // came with the pending pulls have been applied. Those results might unblock a job that should be delivered first.
-// For the same reason, the capsule waits for the jobs that it has returned to s.
+// For the same reason, the capsule waits for the jobs that it has returned to s. It also waits for adoptions, because a
+// take under a new consumer lease would end those jobs.
 //
 // Queued acks reach the leader before a take does, so only crash isolation waits for them, to see which workers are idle.
 func (c *Capsule) awaitsSettlements(s *source, now time.Time) bool {
 	mustFinishFirst := func(p *pull) bool { return !p.settled && (!p.acksQueued || s.advice != queue.NoAdvice) }
 	dependsOnSettlements := !s.unconstrained && !s.def.SingleActiveConsumer
-	return s.returns.pending(now) || dependsOnSettlements && slices.ContainsFunc(c.pulls, mustFinishFirst)
+	return s.returns.pending(now) || s.adopting > 0 || dependsOnSettlements && slices.ContainsFunc(c.pulls, mustFinishFirst)
 }
 
 // mayOverlap reports whether the capsule can send queue s a second request for jobs while the first is still in flight.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/broker"
+	"github.com/fairlead/fairlead/agent/internal/member/handover"
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
@@ -46,6 +47,7 @@ type failureCounter interface {
 // returned. It is safe for concurrent use.
 type Book struct {
 	leaders  Leaders
+	adopter  adopter
 	observer Observer // set before the first delivery
 	tokens   tokenCodec
 	start    time.Time
@@ -64,15 +66,21 @@ type Book struct {
 	unconfirmed map[uint64][]foreignSettlement
 	byMessage   map[jobKey]*entry // deliveries that are live or finishing
 	sessions    map[string]*Session
-	processes   map[string]*process // the worker processes that have a name
+	processes   map[string]*process // the worker processes that have a name, by their marks
 	workers     map[*process]bool   // all worker processes
-	overdue     map[uint64]*Session // the owner of each entry of Session.overdue
+	overdue     map[string]*Session // the owner of each entry of Session.overdue
 	outcomes    outcomeTable
 	idle        chan struct{}
 	leaving     bool // ReturnAll was called, so new deliveries do not count as attempts
 	counts      Stats
 
+	expectsStop               bool // see ExpectStop
 	expectsAdoption, restarts bool // see ExpectAdoption
+	left                      handover.Note
+	leftRunning               []*broker.Message
+	// lapsed has the tokens of the inherited jobs that were without an agent for so long that their clients have revoked
+	// them. The nack that follows is no failure of the job.
+	lapsed map[string]bool
 
 	nextExpiryCheck instant // when runExpiry wakes up next, at the latest
 }
@@ -81,6 +89,8 @@ type Book struct {
 func New(l Leaders) *Book {
 	book := &Book{
 		leaders:         l,
+		adopter:         adopterOf(l),
+		lapsed:          make(map[string]bool),
 		observer:        Observers{},
 		start:           time.Now(),
 		stop:            make(chan struct{}),
@@ -91,7 +101,7 @@ func New(l Leaders) *Book {
 		sessions:        make(map[string]*Session),
 		processes:       make(map[string]*process),
 		workers:         make(map[*process]bool),
-		overdue:         make(map[uint64]*Session),
+		overdue:         make(map[string]*Session),
 		outcomes:        newOutcomeTable(),
 		nextExpiryCheck: never,
 	}

@@ -41,6 +41,13 @@ func (b *Book) Hand(owner Owner, msgs []*broker.Message, lease time.Duration, s 
 	ds := make([]Delivery, 0, len(msgs))
 	wall := time.Now()
 	deadline := wall.Add(lease).Round(0)
+	from := origin{lease: lease}
+	if c, ok := owner.(interface{ Name() string }); ok {
+		from.capsule = c.Name()
+	}
+	if s != nil && s.ID != "" {
+		from.process = s.process.mark
+	}
 
 	b.mu.Lock()
 	if b.closed {
@@ -64,7 +71,7 @@ func (b *Book) Hand(owner Owner, msgs []*broker.Message, lease time.Duration, s 
 		}
 		e := &entries[i]
 		*e = entry{id: b.outcomes.issue(now), owner: owner, deliveredAt: now, renewedAt: now, m: m, session: s, writing: true, lease: lease, deadline: now + lease}
-		e.token = string(m.AppendReference(b.tokens.append(make([]byte, 0, 64), e.id)))
+		e.token = string(m.AppendReference(from.append(b.tokens.append(make([]byte, 0, 96), e.id), m.Queue)))
 		b.linkLocked(e)
 		d := Delivery{Token: e.token, Message: m, Deadline: deadline, entry: e}
 		if m.TimeLimit > 0 {

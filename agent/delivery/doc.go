@@ -28,7 +28,8 @@
 // leader whether that process crashed or had announced its stop, and whether it was running other jobs.
 //
 // A settlement with a token from another registry is forwarded to the leader. Extending such a delivery adopts it: this
-// registry tracks it from then on.
+// registry tracks it from then on. The token names its lease, its capsule and its worker process, so it goes on as an
+// ordinary delivery. After a clean stop, [Book.Inherit] adopts the previous agent's jobs before their workers are back.
 //
 // Package api defines the settlements and their statuses. The registry remembers the outcome of each ended delivery in
 // two bits, so it can answer a repeated ack without asking the leader.

@@ -1,8 +1,6 @@
 package delivery
 
 import (
-	"time"
-
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/broker"
 	"github.com/fairlead/fairlead/agent/queue"
@@ -50,9 +48,8 @@ func (b *Book) settleForeign(o foreignSettlement) {
 	case api.Ack:
 		b.leaders.Finish([]*broker.Message{o.m}, []queue.Settlement{o.s.toQueueSettlement()}, func(st []api.Status) { answer(st[0]) })
 	case api.Extend:
-		b.leaders.Adopt(o.m, func(st api.Status) {
+		b.adopt(o.s.token, o.m, func(e *entry) { b.renewLocked(e, o.s.lease, b.now()) }, func(st api.Status) {
 			if st == api.StatusOK {
-				b.adopt(&o)
 				b.reportProgress(progress{o.m, o.s.progress})
 			}
 			answer(st)
@@ -61,34 +58,6 @@ func (b *Book) settleForeign(o foreignSettlement) {
 		b.leaders.Return(o.m, o.s.toQueueSettlement(), answer)
 	}
 }
-
-// adoptedLease is the lease of an adopted delivery if the app's extend request gives no duration.
-const adoptedLease = time.Minute
-
-// adopt starts tracking a running job that another agent process delivered. It does nothing if the delivery's token is
-// already registered, or after Close.
-func (b *Book) adopt(o *foreignSettlement) {
-	lease := o.s.lease
-	if lease == 0 {
-		lease = adoptedLease
-	}
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if b.closed || b.byToken[o.s.token] != nil {
-		return
-	}
-	b.outstanding.Add(1)
-	now := b.now()
-	e := &entry{id: b.outcomes.issue(now), owner: noOwner{}, deliveredAt: now, renewedAt: now, token: o.s.token, m: o.m, written: true, lease: lease, deadline: now + lease}
-	b.linkLocked(e)
-	b.scheduleExpiryLocked(e.deadline)
-}
-
-// noOwner is the Owner of deliveries that were adopted from another agent. They occupy no capsule slot, so there is
-// nothing to release.
-type noOwner struct{}
-
-func (noOwner) Released(string, int, queue.Result) {}
 
 // Lose is called when the leader of the named queue takes running jobs away from this agent. It ends the listed
 // deliveries and notifies their apps, with two exceptions:

@@ -2,6 +2,7 @@ package delivery
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -184,7 +185,7 @@ func TestAnExtendAdopts(t *testing.T) {
 				b, f, _ := newJoinedBook("bb")
 				defer a.Close()
 				defer b.Close()
-				token := deliver(t, a, &fakeOwner{}, msgs, time.Minute, nil)[0].Token
+				token := deliver(t, a, &fakeOwner{}, msgs, time.Minute, a.OpenSession())[0].Token
 				wantStatus(t, "extend", settle(b, token, "extend", "20s"), api.StatusOK)
 				if got, asked := b.Stats(), f.asked(); !slices.Equal(asked, []string{"aa.7.15.orders.eu adopt"}) || got.Live != 1 || got.InFlight != 1 {
 					t.Fatalf("asked %q; %+v", asked, got)
@@ -195,7 +196,7 @@ func TestAnExtendAdopts(t *testing.T) {
 					t.Errorf("%d given back, %d finished", len(ret), len(f.finishing))
 				}
 				if name == "the lease ends" && (!ret[0].how.Crashed || ret[0].how.Witness != 0) {
-					t.Errorf("a worker without a session may have died of any job, but it is given back as %+v", ret[0].how)
+					t.Errorf("a worker whose session is unknown may have died of any job, but it is given back as %+v", ret[0].how)
 				}
 				for _, m := range append(f.finishing, func() (list []*broker.Message) {
 					for _, r := range ret {
@@ -264,5 +265,49 @@ func TestASettlementWaitsUntilTheLeaderConfirmsAnExpiry(t *testing.T) {
 			}
 			wantStatus(t, "ack", results(t.Context(), time.Minute)[0].Status, want)
 		})
+	}
+}
+
+// A process can run several workers, and its token does not say which of them has a job.
+func TestAnAdoptedJobBelongsToAllSessionsOfItsProcess(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a, _, msgs := newJoinedBook("aa")
+		b, f, _ := newJoinedBook("bb")
+		defer a.Close()
+		defer b.Close()
+		ds := deliver(t, a, &fakeOwner{}, msgs[:2], time.Hour, a.OpenSessionOf("worker"))
+		wantStatus(t, "an extension before any session", settle(b, ds[0].Token, "extend"), api.StatusOK)
+		own, other := []*Session{b.OpenSessionOf("worker"), b.OpenSessionOf("worker")}, b.OpenSessionOf("other")
+		for _, d := range ds {
+			wantStatus(t, "the extension", settle(b, d.Token, "extend"), api.StatusOK)
+		}
+		b.Lose("orders.eu", []queue.Holding{{Seq: ds[0].Message.Seq, Cancelled: true}})
+		if got := []int{len(b.Events(own[0])), len(b.Events(own[1])), len(b.Events(other))}; !slices.Equal(got, []int{1, 1, 0}) {
+			t.Errorf("the sessions have got %v events", got)
+		}
+		for i, want := range []int{0, 2} {
+			b.End(own[i])
+			time.Sleep(2 * time.Minute) // less than the jobs' own lease
+			if got := len(f.gaveBack()); got != want {
+				t.Errorf("%d jobs are returned after the end of session %d, want %d", got, i, want)
+			}
+		}
+	})
+}
+
+func TestATokenCarriesTheTermsOfItsDelivery(t *testing.T) {
+	long := api.QueuesPrefix + strings.Repeat("q,", maxCapsuleInToken) + "orders"
+	for capsule, want := range map[string]string{"orders": "orders", "a_b-c": "a_b-c", "queues:a,orders": "queues:a,orders", long: "queues:orders"} {
+		from := origin{lease: 5 * time.Minute, process: markOf("worker"), capsule: capsule}
+		token := string(from.append([]byte("aa-1"), "orders")) + ".7.15.orders"
+		from.capsule = want
+		if _, ok := referredBy(token); !ok || originOf(token, "orders") != from || strings.ContainsAny(token, ":,/") {
+			t.Errorf("%s has %+v, want %+v", token, originOf(token, "orders"), from)
+		}
+	}
+	for _, token := range []string{"aa-1.7.15.orders", "aa-1_-5_0_!.7.15.orders", "aa-1_zzzzzzzzzzzzzzzz_0_.7.15.orders"} {
+		if got := originOf(token, "orders"); got != (origin{process: unnamedProcess, capsule: "orders"}) {
+			t.Errorf("%s has %+v, want no terms", token, got)
+		}
 	}
 }

@@ -13,7 +13,7 @@ const blockedReportTTL = time.Second
 
 // process groups the sessions of one worker process, whose jobs would all be lost in the same crash. Book.mu guards it.
 type process struct {
-	name     string // empty for an unnamed process, which has only one session
+	mark     string // see markOf; an unnamed process has only one session
 	worker   inflight.Worker
 	sessions map[*Session]bool
 	// hadExpiredLease is true once a lease of one of the process's jobs has expired. That job's handler may still be
@@ -31,11 +31,12 @@ type process struct {
 // joinProcessLocked adds s to the worker process with the given name, and creates the process if necessary. An empty
 // name gives s a process of its own.
 func (b *Book) joinProcessLocked(s *Session, name string) {
-	p := b.processes[name]
+	mark := markOf(name)
+	p := b.processes[mark]
 	if p == nil {
-		p = &process{name: name, sessions: map[*Session]bool{}, connectedAt: b.now()}
+		p = &process{mark: mark, sessions: map[*Session]bool{}, connectedAt: b.now()}
 		if name != "" {
-			b.processes[name] = p
+			b.processes[mark] = p
 		}
 	}
 	p.sessions[s] = true
@@ -49,11 +50,11 @@ func (b *Book) joinProcessLocked(s *Session, name string) {
 func (b *Book) leaveProcessLocked(s *Session) {
 	p := s.process
 	b.markConcurrentJobsLocked(p)
-	for id := range s.overdue { // order does not matter
-		delete(b.overdue, id)
+	for token := range s.overdue { // order does not matter
+		delete(b.overdue, token)
 	}
 	if delete(p.sessions, s); len(p.sessions) == 0 {
-		delete(b.processes, p.name)
+		delete(b.processes, p.mark)
 		delete(b.workers, p)
 	}
 }
@@ -62,8 +63,7 @@ func (b *Book) leaveProcessLocked(s *Session) {
 // running more than one job. Even a single known job is marked in two cases:
 //
 //   - The handler of an earlier job, whose lease expired, might still be running.
-//   - This agent has taken over a delivery from another agent. Such a delivery has no session, so it could belong to
-//     any process.
+//   - This agent has adopted a job whose session it does not know. That job could belong to any process.
 func (b *Book) markConcurrentJobsLocked(p *process) {
 	var running []*entry
 	for s := range p.sessions { // order does not matter
@@ -73,16 +73,16 @@ func (b *Book) markConcurrentJobsLocked(p *process) {
 			}
 		}
 	}
-	if len(running) > 1 || len(running) == 1 && (p.hadExpiredLease || b.hasAdoptedLocked()) {
+	if len(running) > 1 || len(running) == 1 && (p.hadExpiredLease || b.hasDetachedLocked()) {
 		for _, e := range running {
 			e.ranWithOthers = true
 		}
 	}
 }
 
-func (b *Book) hasAdoptedLocked() bool {
+func (b *Book) hasDetachedLocked() bool {
 	for _, e := range b.byToken {
-		if e.state == live && e.owner == (noOwner{}) {
+		if e.state == live && e.detached() {
 			return true
 		}
 	}

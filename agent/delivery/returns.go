@@ -30,12 +30,13 @@ func (b *Book) markLostLocked(e *entry, f outcome, result Result, reason string)
 		ret = e.timeoutReturn(nil)
 	case result == Drained:
 		ret.settlement.Stop = queue.AgentStop
+	case result == SessionLost && b.expectsStop, result == Expired && e.unclaimed:
+		ret.settlement.Stop, ret.settlement.Reason = queue.AgentStop, queue.CutOff
 	case result == SessionLost && e.session.stopping:
 		ret.settlement.Stop, ret.settlement.Reason = queue.WorkerStop, "the worker stopped while the job was running"
 	case result == SessionLost, result == Expired && e.blockedSince(b.now()):
 		e.markCrashed(&ret.settlement)
-	// An adopted delivery has no session, so an expired lease is the only sign that its worker crashed.
-	case result == Expired && e.owner == (noOwner{}):
+	case result == Expired && e.detached(): // nothing else would show that its worker has crashed
 		ret.settlement.Crashed = true
 	}
 	if result == Expired && e.written && e.session != nil {
@@ -44,6 +45,9 @@ func (b *Book) markLostLocked(e *entry, f outcome, result Result, reason string)
 		if e.revoked != api.RevokedCancelled {
 			e.session.countLocked(Expired)
 		}
+	}
+	if b.restarts && e.written && result == SessionLost { // the leader may never confirm the return
+		b.noteLeftLocked(e, nil)
 	}
 	if f == outcomeExpired && e.m.Boot != "" && !b.closed {
 		b.unconfirmed[e.id] = nil
@@ -122,24 +126,4 @@ func (b *Book) resolveUnconfirmedLocked(id uint64, notOurs bool) (forLeader []fo
 		o.w.resolveLocked(api.StatusExpired)
 	}
 	return nil
-}
-
-// ReturnAll tells apps to stop their running jobs, and returns those jobs to their queues. It is the last step of a
-// drain. After [Book.ExpectAdoption], it leaves most of them running instead.
-//
-// The handlers of these jobs have started, so each run counts as an attempt, but not towards max_attempts. A job that
-// is delivered after this call does not count as an attempt at all. Acks and nacks that are already in progress are
-// completed.
-func (b *Book) ReturnAll() {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.leaving = true
-	var returns []pendingReturn
-	for _, e := range b.byToken { // returnJobsLocked sorts them
-		if e.state == live && !b.leaveLocked(e) {
-			b.notifyRevokedLocked(e, api.RevokedExpired)
-			returns = append(returns, b.markLostLocked(e, outcomeExpired, Drained, "the agent stopped while the job was running"))
-		}
-	}
-	b.returnJobsLocked(returns)
 }

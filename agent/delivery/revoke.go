@@ -69,7 +69,12 @@ func (b *Book) revokeLocked(e *entry) pendingReturn {
 // notifyRevokedLocked sends a "revoked" event with the given reason to the delivery's session. It does nothing if there
 // is no session, or if the app has already been told to stop.
 func (b *Book) notifyRevokedLocked(e *entry, reason string) {
-	if e.session != nil && e.revoked == "" {
-		e.session.addEventLocked(api.Event{Event: "revoked", Token: e.token, Reason: reason})
+	if e.session == nil || e.revoked != "" {
+		return
+	}
+	for s := range e.session.process.sessions { // order does not matter
+		if s == e.session || e.mark != "" { // see attachLocked
+			s.addEventLocked(api.Event{Event: "revoked", Token: e.token, Reason: reason})
+		}
 	}
 }

@@ -37,7 +37,7 @@ type Session struct {
 	ended    bool
 	stopping bool // the worker has announced that it is stopping
 	held     map[uint64]*entry
-	overdue  map[uint64]runningJob // by delivery id; see keepOverdueLocked
+	overdue  map[string]runningJob // by token; see keepOverdueLocked
 	events   []api.Event
 }
 
@@ -125,6 +125,7 @@ func (b *Book) End(s *Session) {
 	for _, e := range s.held { // returnJobsLocked sorts them
 		switch {
 		case e.state != live: // its settlement is in progress
+		case e.mark != "" && b.attachLocked(e): // another session of the process may be running it
 		case e.writing:
 			e.deadline = min(e.deadline, latest)
 			b.scheduleExpiryLocked(e.deadline)

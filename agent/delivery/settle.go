@@ -102,10 +102,13 @@ func (b *Book) BeginForPull(list []Settlement) (done <-chan struct{}, results fu
 // already known, beginLocked stores it through the waiter w. Otherwise it counts the settlement as pending, and adds
 // any request for the queue's leader to the waiter's call.
 func (b *Book) beginLocked(w waiter, s *Settlement, now instant) {
+	if s.result == api.Nack && b.lapsed[s.token] {
+		s.stop = queue.AgentStop
+	}
 	e := b.byToken[s.token]
 	if e == nil {
+		b.settleOverdueLocked(s.token, s.result)
 		if id, ok := b.tokens.parse(s.token); ok {
-			b.settleOverdueLocked(id, s.result)
 			if waiting, unconfirmed := b.unconfirmed[id]; unconfirmed {
 				b.unconfirmed[id] = appendForeignLocked(waiting, w, s)
 				return
@@ -126,7 +129,7 @@ func (b *Book) beginLocked(w waiter, s *Settlement, now instant) {
 	if !e.holdsConsumerLease() {
 		w.setLocked(api.StatusLeaseLost)
 		w.c.returns = append(w.c.returns, b.revokeLocked(e))
-		b.settleOverdueLocked(e.id, s.result)
+		b.settleOverdueLocked(e.token, s.result)
 		return
 	}
 	if e.orphaned() { // the app knows the token, so it did receive the job
@@ -161,10 +164,20 @@ func (b *Book) extendLocked(w waiter, e *entry, s *Settlement, now instant) {
 		return
 	}
 	b.counts.Extended++
-	e.renewedAt, e.deadline = now, now+cmp.Or(s.lease, e.lease)
-	b.scheduleExpiryLocked(e.deadline)
+	b.renewLocked(e, s.lease, now)
 	w.c.progress = append(w.c.progress, progress{e.m, s.progress})
 	w.setLocked(api.StatusOK)
+}
+
+// renewLocked starts a new lease for a job that its worker has extended. With 0, it is as long as the first one. An
+// adopted job also joins its worker's session, which the clients open before they extend.
+func (b *Book) renewLocked(e *entry, lease time.Duration, now instant) {
+	e.renewedAt, e.deadline, e.unclaimed = now, now+cmp.Or(lease, e.lease), false
+	b.scheduleExpiryLocked(e.deadline)
+	if e.detached() && !b.closed && b.attachLocked(e) {
+		m, worker := e.m, e.session.Worker
+		b.loops.Go(func() { b.adopter.JoinWorker(m, worker) })
+	}
 }
 
 // reportProgress forwards the non-empty progress reports to the leaders of their queues.

@@ -45,6 +45,7 @@ type Settlement struct {
 	pause      journal.Pause // snooze
 	room       journal.Room  // a pause for storage
 	noWork     bool          // a sleep
+	stop       queue.Stop    // nack; see Book.lapsed
 }
 
 // toQueueSettlement converts the app's report s to the type that the queue's leader uses. It leaves the fields that
@@ -53,7 +54,7 @@ func (s *Settlement) toQueueSettlement() queue.Settlement {
 	return queue.Settlement{
 		Result: queue.Result(s.result), Delay: s.delay, Reason: s.reason, WholeKey: s.wholeKey, WholeQueue: s.wholeQueue,
 		Cost: s.cost, Output: s.output, OutputDropped: s.dropped, Pause: s.pause, Room: s.room, NoWork: s.noWork, Progress: s.progress,
-		Failed: s.acksFailure(),
+		Failed: s.acksFailure(), Stop: s.stop,
 	}
 }
 

@@ -38,7 +38,7 @@ func (e *entry) nextCheck() instant {
 // ignored.
 func (e *entry) timeoutReturn(cost *int64) pendingReturn {
 	reason := "timeout: the attempt reached its time limit"
-	if e.m.TimeLimit > 0 { // for an adopted delivery, only the leader knows the limit
+	if e.m.TimeLimit > 0 { // an older leader does not tell the limit of an adopted job
 		reason = fmt.Sprintf("timeout: the attempt took longer than %v", e.m.TimeLimit)
 	}
 	how := queue.Settlement{Result: queue.TimedOut, Delay: queue.Backoff, Reason: reason, Cost: cost}

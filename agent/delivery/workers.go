@@ -61,17 +61,17 @@ func (b *Book) keepOverdueLocked(e *entry) {
 		return
 	}
 	if s.overdue == nil {
-		s.overdue = map[uint64]runningJob{}
+		s.overdue = map[string]runningJob{}
 	}
-	s.overdue[e.id], b.overdue[e.id] = job, s
+	s.overdue[e.token], b.overdue[e.token] = job, s
 	s.overdueCount.Store(int64(len(s.overdue)))
 }
 
 // settleOverdueLocked forgets a job that keepOverdueLocked has kept, if the result shows that its handler has ended.
-func (b *Book) settleOverdueLocked(id uint64, result api.Result) {
-	if s := b.overdue[id]; s != nil && result != api.Extend {
-		delete(s.overdue, id)
-		delete(b.overdue, id)
+func (b *Book) settleOverdueLocked(token string, result api.Result) {
+	if s := b.overdue[token]; s != nil && result != api.Extend {
+		delete(s.overdue, token)
+		delete(b.overdue, token)
 		s.overdueCount.Store(int64(len(s.overdue)))
 	}
 }

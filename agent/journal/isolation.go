@@ -64,6 +64,9 @@ type Terms struct {
 	Started   Instant       `json:"started,omitempty"`   // 0 if unknown
 	Timeout   time.Duration `json:"timeout,omitempty"`   // 0 means no time limit
 	Surcharge int64         `json:"surcharge,omitempty"` // the declared cost minus the default cost of 1
+	// Left is true if the job's agent has stopped cleanly, and has left the job for the next one to adopt. Older agents
+	// ignore it.
+	Left bool `json:"left,omitempty"`
 }
 
 // Cost returns the declared cost.
@@ -259,6 +262,9 @@ func appendIsolation(b []byte, op *Op) []byte {
 		field(`,"started":`, int64(op.Terms.Started))
 		field(`,"timeout":`, int64(op.Terms.Timeout))
 		field(`,"surcharge":`, op.Terms.Surcharge)
+		if op.Terms.Left {
+			b = append(b, `,"left":true`...)
+		}
 	case Back:
 		field(`,"snoozes":`, int64(op.Past.Snoozes))
 		field(`,"losses":`, int64(op.Past.Losses))

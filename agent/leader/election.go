@@ -178,6 +178,7 @@ func (m *Member) newLeader(head wal.Head) *leader {
 		Boot: m.o.Boot, Term: l.term, Snapshot: m.o.Snapshot, Sync: m.o.Sync, MaxPayload: m.w.MaxPayload(),
 		Disabled: wal.Rules{Resolve: m.isDisabled(ruleResolve), Spill: m.isDisabled(ruleFullStore), Trim: m.isDisabled(ruleTrim)},
 	}, head)
+	l.log.Inherit(m.o.Unwritten)
 	return l
 }
 

@@ -104,7 +104,7 @@ func (l *leader) announceTerm() {
 }
 
 // stop ends this agent's leadership at once, without writing the pending decisions, and reports the given reason. It is
-// used when the leader was deposed or cannot go on.
+// used when the leader was deposed or cannot go on. Decisions that have taken effect are kept for the member's next term.
 func (l *leader) stop(why string) {
 	switch {
 	case l.isStopped():
@@ -141,6 +141,7 @@ func (l *leader) endTerm(how phase) {
 		return
 	}
 	l.setPhase(how)
+	l.m.o.Unwritten = l.log.Unwritten()
 	l.trackerOrNoop().Stop()
 	l.m.election.running = false
 	if l.m.lead != l {

@@ -10,9 +10,9 @@ import (
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/internal/core/spare"
+	"github.com/fairlead/fairlead/agent/internal/core/wal"
 	"github.com/fairlead/fairlead/agent/internal/member/agentwide"
 	"github.com/fairlead/fairlead/agent/internal/member/inflight"
-	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/agent/queue"
 	"github.com/fairlead/fairlead/config"
 )
@@ -58,6 +58,9 @@ type Options struct {
 	Problem func(reason, message string)
 	// Holds lists the initial reasons why the member must not lead, by cause; see [Member.Hold].
 	Holds map[string]string
+	// Unwritten is what the previous agent process had from [Seat.Unwritten]. It may be nil. The member replaces it at the
+	// end of each of its terms.
+	Unwritten *wal.Unwritten
 	// Balance counts the queues that this agent leads, and is shared by all its members. If it is nil, the member never
 	// hands its queue over to another agent.
 	Balance *agentwide.Balance
@@ -364,31 +367,6 @@ func (m *Member) reportAdvice(a queue.Advice) {
 		m.advice = a
 		m.o.Advised(a)
 	}
-}
-
-// Adopt transfers the running job seq to this agent from the agent process that delivered it. The token identifies that
-// original delivery, and stays valid. Adopt retries until the leader answers, and passes the result to the callback.
-func (m *Member) Adopt(seq uint64, token journal.Delivery, done func(queue.Status)) {
-	m.lastTakeNo++
-	no := m.lastTakeNo
-	// The adoption counts as an open take until it is answered. The leader may have agreed although its answer was
-	// lost, and a heartbeat would then make it take the job back.
-	m.openTakes[no] = false
-	m.sendAdopt(&Adopt{Seq: seq, Token: token, No: no}, done)
-}
-
-func (m *Member) sendAdopt(r *Adopt, done func(queue.Status)) {
-	m.ask(Request{Adopt: r}, func(a *Answer) {
-		if a == nil || a.State == Wait {
-			m.w.After(m.retryDelay(), func() { m.sendAdopt(r, done) })
-			return
-		}
-		delete(m.openTakes, r.No)
-		if a.Statuses[0] == queue.OK {
-			m.held.Adopt(r.Seq, r.Token, r.No)
-		}
-		done(a.Statuses[0])
-	}, nil)
 }
 
 // Do sends an operator's or a publisher's request to the leader. done receives the answer, or nil if no leader

@@ -31,7 +31,7 @@ func TestBeatsAreBounded(t *testing.T) {
 	m := NewMember(Options{World: w, Boot: "b"})
 	m.lastTakeNo = 1
 	for seq := uint64(1); seq <= all; seq++ {
-		m.held.Adopt(seq, journal.Delivery{Boot: "b", Take: 1}, 1)
+		m.held.Adopt(seq, journal.Delivery{Boot: "b", Take: 1}, 1, nil)
 		state.Out[seq] = journal.Running{Line: "p0.a", Delivery: journal.Delivery{Boot: "b", Take: 1}, Attempt: 1}
 	}
 	m.tick()

@@ -5,7 +5,7 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// This file answers the questions that agents ask for the sake of jobs' steps. None of them changes a job.
+// This file answers the questions that agents ask for the sake of jobs' steps.
 
 // DeliveryQuery asks the leader whether a delivery is still running.
 type DeliveryQuery struct {

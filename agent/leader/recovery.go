@@ -92,12 +92,14 @@ func (l *leader) recoverState(then func()) {
 // the recovered state against the queue's stream.
 func (l *leader) readRecords() {
 	records := l.recovery.records
-	switch {
-	case max(records.Next(), 1) <= l.log.Last():
+	if max(records.Next(), 1) <= l.log.Last() {
 		l.w.Records(records.Next(), l.log.Last(), l.handleRecords)
-	case l.m.isDisabled(ruleDetectTruncation):
+		return
+	}
+	records.AddUnwritten(l.log.Inherited())
+	if l.m.isDisabled(ruleDetectTruncation) {
 		l.finishInspection(records.State(), nil)
-	default:
+	} else {
 		(&inspection{l: l, state: records.State()}).begin()
 	}
 }
@@ -195,12 +197,28 @@ func (l *leader) installQueue(q *queue.Queue) {
 		l.startListing()
 	}
 	l.executeCleanup(state.Cleaning, func() { // the previous leader may not have completed it
-		if l.ends.Last > state.Seen.Seq && l.ends.Messages > 0 {
-			l.catchUp(state.Seen, list)
-			return
-		}
-		list()
+		l.executeCleanup(l.inheritSpilled(), func() {
+			if l.ends.Last > state.Seen.Seq && l.ends.Messages > 0 {
+				l.catchUp(state.Seen, list)
+				return
+			}
+			list()
+		})
 	})
+}
+
+// inheritSpilled returns a removal of the jobs that the previous leader has finished without a record. It has deleted
+// most of them, but this leader cannot tell which. Without such jobs, the result is the zero operation.
+func (l *leader) inheritSpilled() (removal journal.Op) {
+	if inherited := l.log.Inherited(); inherited != nil {
+		for i := range inherited.Ops {
+			if op := &inherited.Ops[i]; op.Kind == journal.Done && l.q.State().Remains.Has(op.Seq) {
+				removal.Kind, removal.Seqs = journal.Clean, append(removal.Seqs, op.Seq)
+			}
+		}
+	}
+	l.q.NoteDeleted(removal.Seqs)
+	return removal
 }
 
 // salvage frees storage when the NATS store is too full for the journal record that would win this agent the election.

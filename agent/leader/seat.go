@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/fairlead/fairlead/agent/internal/core/wal"
 	"github.com/fairlead/fairlead/agent/loop"
 	"github.com/fairlead/fairlead/agent/queue"
 )
@@ -115,6 +116,15 @@ func (s *Seat) Close() {
 	}
 	s.loop.Close()
 	s.background.Wait()
+}
+
+// Unwritten returns the decisions that took effect in a full store, and that the member could not write before it was closed.
+// It returns nil if there are none. Call it only after Close.
+func (s *Seat) Unwritten() *wal.Unwritten {
+	if s.m.lead != nil { // it is still resigning
+		return s.m.lead.log.Unwritten()
+	}
+	return s.m.o.Unwritten
 }
 
 // resignWait is how long [Seat.Close] waits for a resignation to complete.

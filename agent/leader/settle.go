@@ -93,17 +93,3 @@ func (v *settleReply) send() {
 		reply(v.l.stampAnswer(Answer{Statuses: v.statuses}))
 	}
 }
-
-// handleAdopt transfers a running job to the agent that sent the request. If the job's delivery has already ended, it
-// refuses, and replies with the reason.
-//
-// Before it sends a refusal, the leader writes a journal record to prove that it still leads. A deposed leader could
-// refuse wrongly, because it does not know what its successor has delivered.
-func (l *leader) handleAdopt(r *Request, reply func(*Answer)) {
-	status := queue.OK
-	if !l.q.Adopt(l.w.Now(), r.Adopt.Seq, r.Adopt.Token, journal.Delivery{Boot: r.Boot, Take: r.Adopt.No}) {
-		status = l.q.StatusOf(l.w.Now(), r.Adopt.Seq, r.Adopt.Token)
-		l.proveLeadership()
-	}
-	l.commit(func() { reply(l.stampAnswer(Answer{Statuses: []queue.Status{status}})) })
-}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/internal/core/spare"
+	"github.com/fairlead/fairlead/agent/internal/member/inflight"
 	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/agent/queue"
 	"github.com/fairlead/fairlead/config"
@@ -181,7 +182,7 @@ func (a *simAgent) crash(again time.Duration) {
 	s.at(s.now+again, func() { s.start(a.name) })
 }
 
-// close ends an agent cleanly, when its app has finished what it has, but not long after.
+// close ends an agent cleanly, when its app has finished what it has, but not long after. It leaves the rest for adoption.
 func (a *simAgent) close(again time.Duration) {
 	if a.dead || a.draining {
 		return
@@ -195,6 +196,11 @@ func (a *simAgent) close(again time.Duration) {
 			return
 		}
 		a.s.log("%s ends, leads %v", a.boot, a.member.Leads())
+		for _, h := range a.s.check.holds { // in the order in which they were given
+			if a.held[h.seq] == h && !h.over && !h.settles {
+				a.member.Transfer(Adopt{Seq: h.seq, Token: h.token, Leave: true}, func(queue.Status, *inflight.Job, *inflight.Attempt) {})
+			}
+		}
 		a.s.check.ends(a)
 		a.member.Close(func() { a.crash(again) })
 	}

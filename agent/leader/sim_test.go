@@ -212,6 +212,16 @@ var weathers = []struct {
 	{"power behind a leaf", func(w *faultProfile) { w.power, w.only, w.leaf = true, "server", true }},
 	{"power and clock", func(w *faultProfile) { w.power, w.only, w.clock = true, "server", true }},
 	{"full", func(w *faultProfile) { w.room, w.messages, w.loss, w.late, w.only = 12, 4, 0, 0, "none" }},
+	{"full, and the server restarts", func(w *faultProfile) {
+		w.room, w.messages, w.loss, w.late, w.only, w.sole = 12, 4, 0, 0, "server", true
+		// A new term needs room for its first record, so somebody frees the disk from time to time.
+		w.script = func(s *sim) {
+			for at := 2 * sec; at < simEnd; at += 2 * sec {
+				s.at(at, func() { s.w.room = 1000 })
+				s.at(at+200*ms, func() { s.w.room = 12 + s.srv.count() })
+			}
+		}
+	}},
 	{"full before anybody leads", func(w *faultProfile) { w.room, w.backlog, w.loss, w.late, w.only = 12, true, 0, 0, "none" }},
 }
 

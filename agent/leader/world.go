@@ -10,6 +10,7 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/core/spare"
 	"github.com/fairlead/fairlead/agent/internal/core/storage"
 	"github.com/fairlead/fairlead/agent/internal/core/wal"
+	"github.com/fairlead/fairlead/agent/internal/member/inflight"
 	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/agent/queue"
 )
@@ -204,6 +205,8 @@ type Adopt struct {
 	Seq   uint64           `json:"seq"`
 	Token journal.Delivery `json:"token"`
 	No    uint64           `json:"no"`
+	// Leave says that the sender holds the job, and is about to stop; see [queue.Queue.Leave]. An older leader ignores it.
+	Leave bool `json:"leave,omitempty"`
 }
 
 // Do is a request to the leader on behalf of an operator or a publisher. One of its fields selects the operation.
@@ -317,15 +320,16 @@ type Answer struct {
 	// Undelivered may be nil. Otherwise the [World] calls it if it is certain that nobody received the answer.
 	Undelivered func() `json:"-"`
 
-	Jobs      []byte           `json:"jobs,omitempty"`
-	Standings []queue.Standing `json:"standings,omitempty"`
-	Ruling    *Ruling          `json:"ruling,omitempty"` // to Do.Delays; nil from an older leader
-	Tenant    *TenantAnswer    `json:"tenant,omitempty"`
-	Locks     bool             `json:"locks,omitempty"`    // to Do.Locks: every agent that could lead supports locks
-	Delivery  *DeliveryAnswer  `json:"delivery,omitempty"` // to Do.Delivery; nil from an older leader
-	Ended     []uint64         `json:"ended,omitempty"`    // to Do.Ended
-	Granted   bool             `json:"granted,omitempty"`  // to Do.PauseKinds and Do.PurgeKind; false from an older leader
-	Woken     *queue.Woken     `json:"woken,omitempty"`    // to Do.Wake; nil from an older leader
-	Outcomes  *queue.Outcomes  `json:"outcomes,omitempty"` // to Do.Outcomes; nil from an older leader
-	Steps     *StepAnswer      `json:"steps,omitempty"`    // to Do.Steps; nil from an older leader
+	Jobs      []byte            `json:"jobs,omitempty"`
+	Standings []queue.Standing  `json:"standings,omitempty"`
+	Ruling    *Ruling           `json:"ruling,omitempty"` // to Do.Delays; nil from an older leader
+	Tenant    *TenantAnswer     `json:"tenant,omitempty"`
+	Locks     bool              `json:"locks,omitempty"`    // to Do.Locks: every agent that could lead supports locks
+	Delivery  *DeliveryAnswer   `json:"delivery,omitempty"` // to Do.Delivery; nil from an older leader
+	Ended     []uint64          `json:"ended,omitempty"`    // to Do.Ended
+	Granted   bool              `json:"granted,omitempty"`  // to Do.PauseKinds and Do.PurgeKind; false from an older leader
+	Woken     *queue.Woken      `json:"woken,omitempty"`    // to Do.Wake; nil from an older leader
+	Outcomes  *queue.Outcomes   `json:"outcomes,omitempty"` // to Do.Outcomes; nil from an older leader
+	Steps     *StepAnswer       `json:"steps,omitempty"`    // to Do.Steps; nil from an older leader
+	Attempt   *inflight.Attempt `json:"attempt,omitempty"`  // to an adoption; nil from an older leader
 }

@@ -112,3 +112,38 @@ func TestJobsAreCountedRightAfterTheStoreWasFullForAMoment(t *testing.T) {
 		expect.Equal(t, "the waiting jobs", l.q.Pulse(a.Now()).Waiting, 2)
 	}
 }
+
+// An embedded server is restarted after its disk has failed, and that ends the term of a leader whose store is full.
+func TestDecisionsOutlastATermThatEndsInAFullStore(t *testing.T) {
+	for _, terms := range []int{1, 3} {
+		s := newFixture(t, 1)
+		s.store(4, "p0.k1")
+		a := s.leading()
+		list := s.hold(a, 3, queue.Ack)
+		settle := func(how queue.Settlement) {
+			answered := false
+			a.member.Settle([]queue.Settlement{how}, func([]queue.Status) { answered = true })
+			s.until("the result is answered", func() bool { return answered })
+		}
+		paused := list[2]
+		paused.Result, paused.Pause, paused.Delay = queue.Snooze, journal.ForSignal, time.Hour
+		settle(paused)
+		s.w.room = 1
+		settle(list[1]) // the first job goes on running, so no purge reaches the second
+		confirmed := false
+		a.member.Do(Do{Steps: &StepRequest{Seq: paused.Seq, Signal: true}}, func(*Answer) { confirmed = true })
+		s.until("the signal is confirmed", func() bool { return confirmed })
+		for range terms - 1 { // these candidates find the store full
+			a.run(a.member.Reconnected)
+			s.run(3 * sec)
+		}
+		a.run(a.member.Reconnected)
+		s.w.room = 0
+		s.run(20 * sec)
+		q := a.member.lead.q
+		expect.Equal(t, "the lost jobs", q.State().Losses().Lost, 0)
+		expect.Equal(t, "the waiting jobs, with the one that has its signal", q.Pulse(a.Now()).Waiting, 2)
+		expect.Equal(t, "the running jobs", q.Pulse(a.Now()).InFlight, 1)
+		expect.Equal(t, "the decisions that are still unwritten", a.member.lead.log.Unwritten() != nil, false)
+	}
+}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/agent/journal"
+	"github.com/fairlead/fairlead/internal/expect"
 )
 
 // The answer to an adoption is lost, and its repetition comes after the time limit. So the agent never names the job in a beat.
@@ -25,5 +26,62 @@ func TestAnAdoptedJobHasUsedItsAttempt(t *testing.T) {
 	s.q.Beat(s.now, &Beat{Boot: "c", Open: 2})
 	if back := s.q.state.Back[seq]; back.Attempt != 1 {
 		t.Errorf("it is back as %+v, want one attempt used", back)
+	}
+}
+
+func TestALeftJobUsesNoAttemptUnlessItIsAdopted(t *testing.T) {
+	for adopted, want := range map[bool]string{false: "", true: MaxAttempts} {
+		def := fair(1)
+		def.Retry.MaxAttempts = 1
+		s := newStream(t, def)
+		s.publish("p0.a")
+		seq := s.next(1)[0].Seq
+		token := s.q.state.Out[seq].Token()
+		leave := func(take uint64) bool {
+			return s.q.Leave(s.now, seq, token, journal.Delivery{Boot: token.Boot, Take: take})
+		}
+		leave(100)
+		s.restart()
+		if adopted {
+			s.q.Adopt(s.now, seq, token, journal.Delivery{Boot: "next", Take: 1})
+			expect.Equal(t, "a late request takes the job back", leave(101), false)
+		}
+		s.now = s.now.Add(s.q.def.AckWait + time.Second)
+		s.q.GiveUp(s.now)
+		expect.Equal(t, "the attempt that has ended", s.q.state.Back[seq].Attempt, 1)
+		expect.Equal(t, "the reason for a dead letter", s.q.state.Back[seq].Final, want)
+	}
+}
+
+func TestAWorkerWithoutASessionKeepsItsJobUntilThatStartsAgain(t *testing.T) {
+	for name, c := range map[string]struct {
+		reason      string
+		startsAgain bool
+		want        Status
+	}{
+		"it still waits":       {CutOffWithoutSession, false, OK},
+		"it has started again": {CutOffWithoutSession, true, Expired},
+		"its worker was told":  {CutOff, false, Expired},
+	} {
+		t.Run(name, func(t *testing.T) {
+			def := fair(1)
+			def.Retry.MaxAttempts, def.ConcurrencyPerKey = 1, 1
+			s := newStream(t, def)
+			s.publish("p0.a", "p0.a")
+			job := s.next(1)[0]
+			token := s.q.state.Out[job.Seq].Token()
+			s.end(job, Settlement{Result: Lost, Stop: AgentStop, Reason: c.reason})
+			s.restart()
+			if c.startsAgain {
+				s.next(1)
+			}
+			expect.Equal(t, "the status", s.q.StatusOf(s.now, job.Seq, token), c.want)
+			if c.want == OK {
+				expect.Equal(t, "the starts beside it", len(s.next(1)), 0)
+				s.q.Settle(s.now, &Settlement{Seq: job.Seq, Delivery: token, Result: Nack})
+				expect.Equal(t, "the end of its only attempt", s.q.state.Back[job.Seq].Final, MaxAttempts)
+				expect.Equal(t, "the starts after it", len(s.next(1)), 1)
+			}
+		})
 	}
 }

@@ -31,7 +31,7 @@ type Stop uint8
 // The zero Stop means that no shutdown caused the loss.
 const (
 	WorkerStop Stop = iota + 1 // the worker had announced that it was stopping
-	AgentStop                  // the agent's time for draining ran out
+	AgentStop                  // a clean stop of the agent has cut the job off
 )
 
 // Witness is an agent's report on whether other jobs were running in a worker process when it crashed.

@@ -99,11 +99,14 @@ func (q *Queue) reclaim(b *Beat) {
 }
 
 // markLost ends the delivery of job seq because its agent is gone, and counts the delivery as lost in a crash. Pass
-// true for "alone" if the agent had no other job. The crash is then blamed on this job.
+// true for "alone" if the agent had no other job. The crash is then blamed on this job. If the agent has left the job in
+// a clean stop, there was no crash, and the attempt is excused.
 func (q *Queue) markLost(seq uint64, alone bool, why string) {
 	r, _ := q.jobs.Delivery(seq)
 	how := Settlement{Seq: seq, Result: Lost, Crashed: true, Reason: why}
-	if alone {
+	if r.Terms.Left {
+		how = Settlement{Seq: seq, Result: Lost, Stop: AgentStop, Reason: CutOff}
+	} else if alone {
 		how.Witness = SawNobody
 	}
 	q.endDelivery(&r, how)
@@ -177,9 +180,11 @@ func (q *Queue) reclaimFromSilent() bool {
 }
 
 // StatusOf returns [OK] if job seq is running under the given token, and is not being revoked. Otherwise it returns the
-// status that tells the app why its delivery is over.
+// status that tells the app why its delivery is over. The question shows that the app goes on, so it can reinstate a
+// delivery; see [CutOffWithoutSession].
 func (q *Queue) StatusOf(now time.Time, seq uint64, token journal.Delivery) Status {
 	q.advance(now)
+	q.reinstate(now, seq, token)
 	if r, out := q.state.Out[seq]; out && r.Token() == token && !q.jobs.IsRevoking(seq) {
 		return OK
 	}
@@ -192,27 +197,11 @@ func (q *Queue) StatusOf(now time.Time, seq uint64, token journal.Delivery) Stat
 	return Expired
 }
 
-// Adopt transfers a running job to another agent process, because the job's app has reconnected to that agent. The
-// token argument identifies the original delivery, and stays valid. The "by" argument identifies the new holder. Adopt
-// returns false if job seq is not running under that token, or is being revoked.
-func (q *Queue) Adopt(now time.Time, seq uint64, token, by journal.Delivery) bool {
-	if q.StatusOf(now, seq, token) != OK {
-		return false
-	}
-	r := q.state.Out[seq]
-	q.lastHeard[by.Boot] = now
-	if r.Boot == by.Boot && r.Take >= by.Take {
-		return true // a repeated or outdated request
-	}
-	q.decide(journal.Op{Kind: journal.Out, Seq: seq, Line: r.Line, Delivery: by, Origin: token, Attempt: r.Attempt, Fence: r.Fence, Plain: r.Plain, Terms: r.Terms})
-	return true
-}
-
 // Tenure checks the fencing token of a queue's single active consumer, and returns false if the token is stale.
 //
 // A token newer than the recorded one means that a new lease has begun, so Tenure marks all running jobs as lost. The
-// exception is a job that was transferred to the calling agent with [Queue.Adopt]: its app goes on running it, and the
-// next job waits for it. boot is the id of the calling agent's process.
+// exception is a job whose app goes on running it through a restart of its agent: the next job waits for it. boot is the
+// id of the calling agent's process.
 func (q *Queue) Tenure(now time.Time, fence uint64, boot string) bool {
 	if fence <= q.state.Fence {
 		return fence == q.state.Fence
@@ -223,7 +212,7 @@ func (q *Queue) Tenure(now time.Time, fence uint64, boot string) bool {
 		q.jobs.Get(seq) // load the job, in case it is not indexed yet
 	}
 	for j := range q.inFlight() { // a clean hand-over leaves no job running, so this loss uses an attempt
-		if r, _ := q.jobs.Delivery(j.Seq); r.Boot != boot || r.Token() == r.Delivery {
+		if r, _ := q.jobs.Delivery(j.Seq); !q.outlivesLease(now, &r, boot) {
 			q.markLost(j.Seq, true, "the queue's single active consumer has died, or has lost its lease")
 		}
 	}

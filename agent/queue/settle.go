@@ -39,7 +39,7 @@ type Settlement struct {
 	Cost       *int64  // the attempt's actual cost; nil means the declared cost
 	Crashed    bool    // for Lost and TimedOut: the worker died or froze, so any of its jobs may be the cause
 	Witness    Witness // set with Crashed
-	Stop       Stop    // for Lost
+	Stop       Stop    // for Lost, and for a Nack that only a long stop of the agent has caused
 	// Pause is set if a Snooze is a pause between the job's steps. Progress is then the job's latest progress, or "".
 	// NoWork is true if the job sleeps although the run has begun no new step, or is put off without a run.
 	Pause    journal.Pause
@@ -94,10 +94,14 @@ func (q *Queue) Settle(now time.Time, s *Settlement) Status {
 	if q.def.SingleActiveConsumer && s.Fence > 0 && s.Fence < q.state.Fence {
 		return LeaseLost
 	}
-	q.settling = s
-	defer func() { q.settling = nil }()
 	q.advance(now)
 	r, out := q.jobs.Delivery(s.Seq)
+	if !out && s.By == "" {
+		q.reinstate(now, s.Seq, s.Delivery)
+		r, out = q.jobs.Delivery(s.Seq)
+	}
+	q.settling = s
+	defer func() { q.settling = nil }()
 	if !out || r.Token() != s.Delivery {
 		return q.settleLate(s)
 	}

@@ -576,7 +576,11 @@ func TestSingle(t *testing.T) {
 	if s.q.Tenure(s.now, 7, "c"); len(s.next(9)) != 0 || s.q.state.Out[got[0].Seq].Token() != token {
 		t.Error("the app extended it at the agent that holds the lease now, and lost it")
 	}
-	if s.q.Tenure(s.now, 8, "d"); s.q.state.Out[got[0].Seq].Boot != "" {
+	if s.q.Tenure(s.now, 8, "d"); s.q.state.Out[got[0].Seq].Boot != "c" {
+		t.Error("a standby has won the lease after the restart, and takes the job from its live agent")
+	}
+	s.now = s.now.Add(liveSilence)
+	if s.q.Tenure(s.now, 9, "d"); s.q.state.Out[got[0].Seq].Boot != "" {
 		t.Error("another agent's tenure begins, and the message is still out")
 	}
 }

@@ -164,13 +164,18 @@ func (h host) Loaded(j *jobs.Job) {
 		h.roomWaits.track(j.Seq, h.state.Back[j.Seq].Past.Room)
 		return
 	}
+	h.countRunning(j)
+	h.noteSpareMove(j)
+}
+
+// countRunning accounts for a running job that did not go through Queue.start.
+func (q *Queue) countRunning(j *jobs.Job) {
 	j.Signalled = true // the journal does not record that, so assume it
 	s := shareOfJob(j)
-	weight, _ := h.configuredWeight(s.tenant)
-	h.sched.resume(h.elapsed(), s, weight)
-	h.usage.resume(h.at, j.Seq, s.level, h.keyOf(s, j.Subject))
-	h.updateCapped(s.tenant)
-	h.noteSpareMove(j)
+	weight, _ := q.configuredWeight(s.tenant)
+	q.sched.resume(q.elapsed(), s, weight)
+	q.usage.resume(q.at, j.Seq, s.level, q.keyOf(s, j.Subject))
+	q.updateCapped(s.tenant)
 }
 
 // inFlight iterates over the jobs that occupy a slot: those that are running or being revoked.

@@ -165,6 +165,14 @@ func TestAnImportIsRefusedBeforeItFillsTheDisk(t *testing.T) {
 	harness.Equal(t, "a write has failed", strings.Contains(a.Stderr.String(), "no space left"), false)
 }
 
+// limitFiles sets the size beyond which the agent's writes to a file fail.
+func limitFiles(t *testing.T, a *harness.Agent, size string) {
+	t.Helper()
+	if out, err := exec.Command("prlimit", "--fsize="+size+":", "--pid", strconv.Itoa(a.Cmd.Process.Pid)).CombinedOutput(); err != nil {
+		t.Fatalf("prlimit: %v: %s", err, out)
+	}
+}
+
 // The free space does not show this fault, like a quota.
 func TestTheEmbeddedServerRestartsAfterAFailedWrite(t *testing.T) {
 	harness.Slow(t)
@@ -172,14 +180,9 @@ func TestTheEmbeddedServerRestartsAfterAFailedWrite(t *testing.T) {
 	needPrlimit(t)
 	probes := fmt.Sprint("127.0.0.1:", harness.FreePort(t))
 	a := harness.StartAgent(t, harness.Settings{Probes: probes, YAML: "queues: [{name: q}, {name: volatile, storage: {type: memory}}]"})
-	limitFiles := func(size string) {
-		if out, err := exec.Command("prlimit", "--fsize="+size+":", "--pid", strconv.Itoa(a.Cmd.Process.Pid)).CombinedOutput(); err != nil {
-			t.Fatalf("prlimit: %v: %s", err, out)
-		}
-	}
 	jobs := harness.BatchJobs(100, "job", harness.BatchJob{})
 	a.Batch("q", jobs...)
-	limitFiles("1")
+	limitFiles(t, a, "1")
 	harness.LogFault(t, "failed disk", "agent")
 	a.TryPublish("q", "unknown")
 	awaitProblem(a, []string{"disk_failed"}, "disk", "file too large", "by itself")
@@ -187,7 +190,7 @@ func TestTheEmbeddedServerRestartsAfterAFailedWrite(t *testing.T) {
 	harness.Equal(t, "the readiness", status, http.StatusServiceUnavailable)
 	harness.WantText(t, reason, "disk")
 
-	limitFiles("unlimited")
+	limitFiles(t, a, "unlimited")
 	wantRecovery(a, jobs)
 	harness.Eventually(t, "the queue in memory exists again", harness.Timeout, func() bool {
 		_, refusal := a.TryPublish("volatile", "x")

@@ -13,6 +13,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/integration/internal/harness"
 )
 
@@ -65,16 +66,22 @@ func TestAnAgentWhoseServerIsStuckExits(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			harness.Parallel(t)
 			address := fmt.Sprint("127.0.0.1:", harness.FreePort(t))
-			settings := harness.Settings{ID: "a", Dir: harness.TempDir(t), Embedded: "listen: " + address, YAML: "queues: [{name: q}]"}
+			settings := harness.Settings{ID: "a", Dir: harness.TempDir(t), Embedded: "listen: " + address, YAML: "queues: [{name: q}, {name: once, retry: {max_attempts: 1}, ack_wait: 5s}]"}
 			a, jobs := harness.StartAgent(t, settings), harness.BatchJobs(100, "job", harness.BatchJob{})
 			a.Batch("q", jobs...)
+			a.Batch("once", jobs[:2]...)
+			worker, _ := a.SessionApp("once")
+			running := worker.Hold(2)
 			deadlockServer(t, a, address)
 			if row.signal != 0 {
 				a.Signal(row.signal)
 			}
 			harness.Equal(t, "the exit code", a.Wait(2*time.Minute), row.code)
 			harness.WantText(t, a.Stderr.String(), "the embedded NATS server is stuck", "compactLocked")
-			wantRecovery(harness.StartAgent(t, settings), jobs)
+			a = harness.StartAgent(t, settings)
+			harness.Equal(t, "the ack of a job that goes on", a.SettleOne(running[0], api.Settlement{Result: api.Ack}), api.StatusOK)
+			wantRecovery(a, jobs)
+			harness.Equal(t, "the job that was cut off", a.App("once").Hold(1)[0].Seq, running[1].Seq)
 		})
 	}
 }

@@ -50,8 +50,7 @@ var realAgentFuncs = agentFuncs{new: func(cfg *config.Config, o agent.Options) i
 // instance is the part of *agent.Agent that commands use. Tests substitute a fake.
 type instance interface {
 	Start(ctx context.Context) error
-	Drain(ctx context.Context) error
-	DrainForAdoption(ctx context.Context, next agent.Successor) error
+	DrainToStop(ctx context.Context, cause agent.StopCause) error
 	Stop(ctx context.Context) error
 	Reload(cfg *config.Config) error
 	RefusedReload(err error)

@@ -16,6 +16,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/fairlead/fairlead/agent"
 	"github.com/fairlead/fairlead/cmd/internal/child"
 	"github.com/fairlead/fairlead/config"
 )
@@ -31,9 +32,6 @@ const (
 	readyPollInterval = 10 * time.Millisecond
 	// statusTimeout limits the status request that fetches the warnings of an agent that did not become ready.
 	statusTimeout = 5 * time.Second
-	// exitGrace is how long the agent drains after the app's command has exited. This gives the agent time to notice
-	// that the command's sessions have closed, and to handle their jobs like the jobs of any crashed worker.
-	exitGrace = 2 * time.Second
 )
 
 // appCommand describes the user's program that "fairlead run -- COMMAND" starts beside the agent.
@@ -97,6 +95,7 @@ func (a *app) runWithCommand(ctx context.Context, f runFlags, args []string) err
 		app: a, cfg: cfg, path: f.path, load: load, log: a.agentLogger(cfg.Log), noSetup: f.noSetup,
 		terminalClosed: func() bool { return onTerminal && !isTerminal(a.stderr) },
 		command:        &appCommand{path: path, args: args, readyTimeout: f.readyTimeout},
+		permanent:      !f.dev && filepath.Dir(cfg.Listen.Socket) != dir,
 	}
 	// A dev agent logs only warnings, and other terminals cannot discover this one, so print its addresses.
 	if f.dev {
@@ -143,9 +142,7 @@ func (r *runner) serveCommand(ctx context.Context, running instance, signals <-c
 	defer r.beginService(ctx, running)()
 	failure := r.awaitExit(running, process, signals)
 	if failure == nil {
-		grace, cancel := context.WithTimeout(context.Background(), exitGrace)
-		defer cancel()
-		_ = running.Drain(grace) // Stop returns any remaining jobs to their queues
+		_ = running.DrainToStop(context.Background(), agent.StopWithCommand) // it fails only if its context ends
 	}
 	if code := process.ExitCode(); code != 0 {
 		return &exitError{code: code, err: errReported}
@@ -206,7 +203,7 @@ func (r *runner) awaitExit(running instance, process *child.Process, signals <-c
 	defer cancel()
 	drain := sync.OnceFunc(func() {
 		r.notify.Stopping("draining: waiting for the command to exit", r.cfg.Agent.DrainTimeout+2*stopTimeout)
-		drains.Go(func() { _ = running.Drain(draining) })
+		drains.Go(func() { _ = running.DrainToStop(draining, agent.StopForGood) })
 	})
 	reloads, unsubscribe := r.reloadsUnderNohup()
 	defer unsubscribe()
@@ -218,6 +215,7 @@ func (r *runner) awaitExit(running instance, process *child.Process, signals <-c
 		case <-died:
 			died, failure = nil, running.Err()
 			r.log.Error("the agent has failed; sending SIGTERM to the command", "error", failure)
+			_ = running.DrainToStop(draining, agent.StopOnFailure) // it does not wait
 			process.Terminate()
 			r.stop(running)
 		case <-reloads:

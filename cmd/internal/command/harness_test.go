@@ -195,11 +195,10 @@ func (a *fakeAgent) Start(ctx context.Context) error {
 	return err
 }
 
-func (a *fakeAgent) DrainForAdoption(ctx context.Context, _ agent.Successor) error {
-	return a.Drain(ctx)
-}
-
-func (a *fakeAgent) Drain(ctx context.Context) error {
+func (a *fakeAgent) DrainToStop(ctx context.Context, cause agent.StopCause) error {
+	if cause == agent.StopOnFailure {
+		return nil
+	}
 	a.f.record("drain")
 	if a.f.slowDrain {
 		<-ctx.Done()

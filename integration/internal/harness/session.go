@@ -44,9 +44,19 @@ type Session struct {
 }
 
 // Session opens a session on a new connection.
-func (a *Agent) Session() *Session {
+func (a *Agent) Session() *Session { return a.SessionOf("") }
+
+// SessionOf is like Session, for a worker process with the given name.
+func (a *Agent) SessionOf(process string) *Session {
 	a.T.Helper()
-	answer, err := a.Client().Get("http://agent/v1/session")
+	request, err := http.NewRequest(http.MethodGet, "http://agent/v1/session", nil)
+	if err != nil {
+		a.T.Fatal(err)
+	}
+	if process != "" {
+		request.Header.Set(api.HeaderProcess, process)
+	}
+	answer, err := a.Client().Do(request)
 	if err != nil || answer.StatusCode != http.StatusOK {
 		a.T.Fatalf("session: %v %s", err, StatusText(answer))
 	}

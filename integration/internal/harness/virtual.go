@@ -12,6 +12,7 @@ import (
 
 	"github.com/nats-io/nats-server/v2/server"
 
+	"github.com/fairlead/fairlead/agent"
 	"github.com/fairlead/fairlead/client"
 	"github.com/fairlead/fairlead/integration/internal/inprocess"
 	"github.com/fairlead/fairlead/internal/bubble"
@@ -104,6 +105,19 @@ func listenOnLoopback(t *testing.T) (net.Listener, string) {
 	return l, l.Addr().String()
 }
 
+// virtualStop is a signal that stops a virtual agent for the given cause.
+type virtualStop agent.StopCause
+
+func (virtualStop) Signal()          {}
+func (s virtualStop) String() string { return fmt.Sprint("a stop with the cause ", int(s)) }
+
+// BeginStop begins to stop a virtual agent, as "fairlead run" does for the given cause.
+func (a *Agent) BeginStop(cause agent.StopCause) {
+	if err := a.send(virtualStop(cause)); err != nil {
+		a.T.Fatal(err)
+	}
+}
+
 // startVirtualAgent runs an agent in this process, behind the interface of a process.
 func startVirtualAgent(t *testing.T, name, file string) *Process {
 	t.Helper()
@@ -127,9 +141,13 @@ func startVirtualAgent(t *testing.T, name, file string) *Process {
 		}
 	}()
 	p.send = func(s os.Signal) error {
+		if stop, ok := s.(virtualStop); ok {
+			a.Terminate(agent.StopCause(stop))
+			return nil
+		}
 		switch s {
 		case syscall.SIGTERM:
-			a.Terminate()
+			a.Terminate(agent.StopOrRestart)
 		case syscall.SIGHUP:
 			a.Reload()
 		case syscall.SIGKILL:

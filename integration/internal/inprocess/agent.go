@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -25,6 +26,7 @@ type Agent struct {
 	log   hclog.Logger
 	host  *host
 
+	cause       atomic.Int64 // the agent.StopCause; set before terminating ends
 	terminating context.Context
 	terminate   context.CancelFunc
 	aborting    context.Context // cancelling it also cancels terminating
@@ -59,8 +61,9 @@ func (a *Agent) run() error {
 		select {
 		case <-a.agent.Done():
 			err = a.agent.Err()
+			_ = a.agent.DrainToStop(a.aborting, agent.StopOnFailure) // it does not wait
 		case <-a.terminating.Done():
-			_ = a.agent.Drain(a.aborting) // it fails only after Abort
+			a.drain(agent.StopCause(a.cause.Load()))
 		}
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)
@@ -71,8 +74,24 @@ func (a *Agent) run() error {
 	return err
 }
 
-// Terminate begins to drain and stop the agent, as SIGTERM does.
-func (a *Agent) Terminate() { a.terminate() }
+// drain does nothing after Abort. With [agent.StopWithCommand], the command gets a signal, and exits a second later.
+func (a *Agent) drain(cause agent.StopCause) {
+	if a.aborting.Err() != nil {
+		return
+	}
+	if cause == agent.StopWithCommand {
+		running, cancel := context.WithTimeout(a.aborting, time.Second)
+		defer cancel()
+		_ = a.agent.DrainToStop(running, agent.StopForGood) // it fails when the command exits
+	}
+	_ = a.agent.DrainToStop(a.aborting, cause) // it fails only after Abort
+}
+
+// Terminate begins to drain and stop the agent, as "fairlead run" does for the given cause.
+func (a *Agent) Terminate(cause agent.StopCause) {
+	a.cause.Store(int64(cause))
+	a.terminate()
+}
 
 // Abort begins to stop the agent without a drain.
 func (a *Agent) Abort() { a.abort() }

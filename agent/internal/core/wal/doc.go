@@ -24,7 +24,8 @@
 //
 // # Non-guarantees
 //
-//   - While the server's store is full, operations take effect before they are stored: see [Spill].
+//   - While the server's store is full, operations take effect before they are stored: see [Spill]. They are lost
+//     if the leader is killed then, or if the next leader does not get its [Unwritten].
 //   - If the leader dies before a purged or deleted journal is repaired, its successor repeats jobs that are finished
 //     but still in the stream.
 package wal

@@ -65,6 +65,9 @@ type Log struct {
 	pending  []journal.Op
 	stored   Ticket
 	released Ticket
+	// inherited is the record from [Log.Inherit], or nil. inheritedUpTo is the position after its operations.
+	inherited     *journal.Record
+	inheritedUpTo Ticket
 
 	last       uint64    // this leader's last confirmed record or, before that, its predecessor's
 	author     author    // the author of the record last

@@ -2,6 +2,7 @@ package inflight
 
 import (
 	"sync/atomic"
+	"time"
 
 	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/agent/queue"
@@ -17,6 +18,7 @@ type Job struct {
 	settling bool // its settlement is in flight, and the response will give the outcome
 	local    bool // only this agent still counts its slot; an older leader frees a cancelled job's slot at once
 	adopted  bool // another agent process has delivered it
+	removed  bool // it has left its table
 	revoked  atomic.Bool
 	vacated  atomic.Bool
 	load     *Load   // nil until it is assigned
@@ -43,6 +45,24 @@ func (j *Job) Assign(load *Load, w *Worker) bool {
 	return true
 }
 
+// AssignAdopted adds a job that is already running to the given counter. It does nothing if the job has one.
+func (j *Job) AssignAdopted(load *Load) {
+	if j.adopted && j.load == nil {
+		j.Assign(load, nil)
+		load.adopted.Add(1)
+	}
+}
+
+// Join adds an adopted job to the worker that runs it, which becomes known only when that worker reconnects. Call it on
+// the goroutine that owns the job's table.
+func (j *Job) Join(w *Worker) {
+	if j.load == nil || j.worker != nil || j.removed || j.settling || !w.admit(j.risk) {
+		return
+	}
+	j.worker = w
+	w.unsettled.Add(1)
+}
+
 // Vacate records that the job's handler has ended, so that its capsule can fetch the next job. Any goroutine may call
 // it, also with a nil job.
 func (j *Job) Vacate() {
@@ -65,13 +85,21 @@ func (j *Job) countUnsettled(n int64) {
 	}
 }
 
+// Attempt is what a leader tells the agent that adopts a job.
+type Attempt struct {
+	Number    int           `json:"number"`
+	Past      journal.Past  `json:"past,omitzero"`
+	TimeLimit time.Duration `json:"time_limit,omitempty"` // 0 means none
+	Elapsed   time.Duration `json:"elapsed,omitempty"`    // since the attempt began; 0 if that is unknown
+}
+
 // Table holds one queue's jobs that are in flight at this agent. The zero value is empty.
 type Table struct {
 	jobs    map[uint64]*Job
 	adopted int
 }
 
-// Adopted returns the number of jobs that another agent process has delivered. No capsule counts them.
+// Adopted returns the number of jobs that another agent process has delivered.
 func (t *Table) Adopted() int { return t.adopted }
 
 // Add inserts the jobs that the leader delivered in one response, and returns their entries in the same order. Each
@@ -86,16 +114,21 @@ func (t *Table) Add(token journal.Delivery, taken []queue.Taken) []Job {
 	return jobs
 }
 
-// Adopt inserts a job that another agent process delivered, and that this agent now takes over. The last argument is
-// the number of the request in which this agent asked the leader for the job. If the same delivery is adopted several
-// times, the table keeps the highest number, as the leader does.
-func (t *Table) Adopt(seq uint64, token journal.Delivery, take uint64) {
+// Adopt inserts a job that another agent process delivered, and that this agent now takes over. It returns the job's
+// entry. The take argument is the number of the request in which this agent asked the leader for the job. If the same
+// delivery is adopted several times, the table keeps the highest number, as the leader does. The attempt may be nil.
+func (t *Table) Adopt(seq uint64, token journal.Delivery, take uint64, attempt *Attempt) *Job {
 	if j := t.find(seq, token); j != nil {
 		j.take = max(j.take, take)
-		return
+		return j
 	}
-	t.put(seq, &Job{take: take, token: token, adopted: true})
+	j := &Job{take: take, token: token, adopted: true}
+	if attempt != nil {
+		j.risk = queue.Risk{Isolation: attempt.Past.Isolation, Losses: int(attempt.Past.Losses)}
+	}
+	t.put(seq, j)
 	t.adopted++
+	return j
 }
 
 // Settling tells the table that a delivery's result (an ack, nack, reject or snooze) was sent to the leader. From then
@@ -181,10 +214,14 @@ func (t *Table) remove(seq uint64) {
 		return
 	}
 	delete(t.jobs, seq)
+	j.removed = true
 	if j.adopted {
 		t.adopted--
 	}
 	if j.load != nil {
+		if j.adopted {
+			j.load.adopted.Add(-1)
+		}
 		j.leave()
 		j.worker.release(j.risk)
 		j.Vacate()

@@ -56,8 +56,8 @@ func TestAnAdoptedJobCountsUntilItLeaves(t *testing.T) {
 		},
 	} {
 		table := new(Table)
-		table.Adopt(7, token, 2)
-		table.Adopt(7, token, 3)
+		table.Adopt(7, token, 2, nil)
+		table.Adopt(7, token, 3, nil)
 		before := table.Adopted()
 		if leave(table); before != 1 || table.Adopted() != 0 {
 			t.Errorf("%s: %d adopted jobs before and %d after, want 1 and 0", name, before, table.Adopted())

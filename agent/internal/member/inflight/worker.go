@@ -10,7 +10,10 @@ import (
 
 // Load is a counter of jobs in flight. A job counts from the call of [Job.Assign] until it leaves its [Table]. The zero
 // value is ready to use.
-type Load struct{ jobs, busy, unsettled atomic.Int64 }
+type Load struct{ jobs, busy, unsettled, adopted atomic.Int64 }
+
+// Adopted returns how many of the jobs another agent process has delivered.
+func (l *Load) Adopted() int { return int(l.adopted.Load()) }
 
 // Busy is like [Load.Jobs], but leaves out the jobs for which [Job.Vacate] was called.
 func (l *Load) Busy() int { return int(l.busy.Load()) }

@@ -109,7 +109,7 @@ func (n *Node) wakeCapsules(queue string) {
 // A worker that is full of adopted jobs sends no pull, so it has not declared its slots. They must count all the same,
 // or the leader would subtract those jobs from the free slots of other workers.
 func (n *Node) slotsFor(queue string, adopted int) (sum spare.Report) {
-	proven := adopted
+	proven := 0
 	for _, c := range n.Readers(queue) {
 		sum = sum.Add(c.Slots(queue))
 		if adopted > 0 {

@@ -52,12 +52,6 @@ func (n *Node) AwaitDrain() {
 	}
 }
 
-// ReturnAll gives the jobs that apps still hold back to their queues, and waits until the leaders have answered or ctx ends.
-func (n *Node) ReturnAll(ctx context.Context) error {
-	n.Book.ReturnAll()
-	return n.Book.WaitIdle(ctx)
-}
-
 // IsClosed reports whether c is closed. It does not block.
 func IsClosed(c <-chan struct{}) bool {
 	select {

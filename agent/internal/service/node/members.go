@@ -117,6 +117,7 @@ func (n *Node) newMember(q config.Queue) (*MemberHandle, error) {
 		BackupHold:    n.shared.backups.Active,
 		DiskNeedsRoom: n.Client.DiskNeedsRoom,
 		Problem:       func(reason, message string) { n.Problems.Report(q.Name, reason, message) },
+		Unwritten:     n.inherited.Unwritten[q.Name],
 		Balance:       &n.shared.balance, ReadAhead: &n.shared.readAhead, Memory: n.shared.memory.use,
 		Finished: func(why string, at queue.Address) {
 			n.Counters.Finished.Add(1)

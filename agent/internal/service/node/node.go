@@ -16,6 +16,7 @@ import (
 	"github.com/fairlead/fairlead/agent/controls"
 	"github.com/fairlead/fairlead/agent/delivery"
 	"github.com/fairlead/fairlead/agent/group"
+	"github.com/fairlead/fairlead/agent/internal/member/handover"
 	"github.com/fairlead/fairlead/agent/internal/service/node/candidacy"
 	"github.com/fairlead/fairlead/agent/internal/service/node/roster"
 	"github.com/fairlead/fairlead/agent/internal/service/problems"
@@ -57,6 +58,9 @@ type Node struct {
 
 	shared  sharedByMembers
 	backOff backOffs
+
+	inherited  handover.Note // from the previous agent; set by Join
+	bequeathed handover.Note // for the next agent; only the goroutine that stops this one uses it
 }
 
 // New returns a node that is not connected yet.
@@ -98,6 +102,7 @@ func (n *Node) Join(client *broker.Client, started time.Time, hooks Hooks) error
 	n.Controls.FollowPlans(n.forwardPlanChange)
 	n.followBackupHolds()
 	n.Book.Join(client.Boot())
+	n.readNote()
 	n.connectClientToMembers(hooks.Reconnected)
 	if err := n.GrowLocked(cfg); err != nil { // no lock is needed: nothing else changes the roster yet
 		return err
@@ -128,6 +133,7 @@ func (n *Node) Leave(ctx context.Context) (err error) {
 	for _, member := range n.Roster().Members() { // order does not matter: the members are independent
 		member.leave()
 	}
+	n.noteUnwritten()
 	n.Client.Close()
 	return err
 }

@@ -125,16 +125,6 @@ func (st settler) logReturn(m *broker.Message, settlement *queue.Settlement) {
 	}
 }
 
-// Adopt asks the leader to make this agent responsible for a delivery that another agent process made.
-func (st settler) Adopt(m *broker.Message, done func(api.Status)) {
-	s := st.node.Member(m.Queue)
-	if s == nil {
-		done(api.StatusUnknown)
-		return
-	}
-	s.Post(func(member *leader.Member) { member.Adopt(m.Seq, tokenOf(m), done) })
-}
-
 // Progress forwards the progress report of a running job to the queue's leader.
 func (st settler) Progress(m *broker.Message, progress api.JSON) {
 	p := leader.Progress{Seq: m.Seq, Delivery: tokenOf(m), Value: []byte(progress)}

@@ -72,7 +72,7 @@ func (f *Fixture) stop() {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
 	f.StopBackground()
-	_ = f.ReturnAll(ctx) // this and Leave fail if the test has stopped the server
+	_, _ = f.ReturnAll(ctx) // this and Leave fail if the test has stopped the server
 	for c := range f.Roster().Capsules() {
 		c.Stop()
 	}
