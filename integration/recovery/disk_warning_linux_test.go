@@ -34,7 +34,7 @@ func (d *smallDisk) free() int64 {
 	if err := syscall.Statfs(d.path, &fs); err != nil {
 		d.t.Fatal(err)
 	}
-	return int64(fs.Bavail) * fs.Bsize
+	return int64(fs.Bavail) * fs.Frsize
 }
 
 // awaitServiceStatus reads the notifications for systemd until one sets a status that wanted accepts.

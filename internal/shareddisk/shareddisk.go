@@ -13,6 +13,11 @@ var ErrReserved = errors.New("the rest of the disk is needed for jobs")
 // poolTolerance is how much the free space of one pool may change between two measurements, in bytes.
 const poolTolerance = 4 << 20
 
+// Space returns the bytes of a file system that any user can still take, and its size in bytes.
+func Space(fs *unix.Statfs_t) (free, total uint64) {
+	return fs.Bavail * blockSize(fs), fs.Blocks * blockSize(fs)
+}
+
 // Same reports whether a file in the folder a takes free space from the folder b. It returns false if either cannot be
 // measured.
 //
@@ -24,6 +29,7 @@ func Same(a, b string) bool {
 	if errors.Join(unix.Stat(a, &fileA), unix.Stat(b, &fileB), unix.Statfs(a, &diskA), unix.Statfs(b, &diskB)) != nil {
 		return false
 	}
-	freeA, freeB := diskA.Bavail*uint64(diskA.Bsize), diskB.Bavail*uint64(diskB.Bsize)
+	freeA, _ := Space(&diskA)
+	freeB, _ := Space(&diskB)
 	return fileA.Dev == fileB.Dev || diskA.Type == diskB.Type && max(freeA, freeB)-min(freeA, freeB) <= poolTolerance
 }

@@ -10,6 +10,8 @@ import (
 
 	"github.com/nats-io/nats-server/v2/server"
 	"golang.org/x/sys/unix"
+
+	"github.com/fairlead/fairlead/internal/shareddisk"
 )
 
 const (
@@ -37,7 +39,8 @@ func measureDisk(dir string) diskSpace {
 	if unix.Statfs(dir, &fs) != nil {
 		return diskSpace{}
 	}
-	return diskSpace{free: fs.Bavail * uint64(fs.Bsize), total: fs.Blocks * uint64(fs.Bsize)}
+	free, total := shareddisk.Space(&fs)
+	return diskSpace{free: free, total: total}
 }
 
 // startLevel is the free space that the server needs to start, because it drops a stream that it cannot load. The other
