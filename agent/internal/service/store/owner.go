@@ -29,26 +29,42 @@ var serverFileTypes = []string{".blk", ".dat", ".db", ".inf", ".lock", ".sum", "
 //
 //   - Root must not open a store that another user's agent has created. That agent could not read root's files.
 //   - Another user must be able to use all files. The server would start without the streams that it cannot load.
+//
+// A share that maps owners, as NFS does for root, gives this process's files to another user. Those are not foreign.
 func (f Folder) CheckOwner() error {
 	storeDir := string(f)
+	self := ownerOfNewFiles(storeDir)
 	if os.Geteuid() != 0 {
-		return checkForeignFiles(storeDir)
+		return checkForeignFiles(storeDir, self)
 	}
 	// The folder's own owner proves nothing, because a volume may belong to anyone. The first server creates this file.
 	uid, known := ownerOf(filepath.Join(storeDir, lockFile))
-	if !known || uid == 0 {
+	if !known || uid == 0 || uid == self {
 		return nil // the server reports a folder that it cannot use
 	}
 	return fmt.Errorf("the store %s belongs to the user %s, whose agent could not read the files that root writes: run this command as that user "+
 		"(runuser -u %[2]s -- COMMAND). If root is to use the store from now on, first run: chown -R root %[1]s", storeDir, userName(uid))
 }
 
+// ownerOfNewFiles returns the user who gets the files that this process creates in dir. If it cannot create one, that
+// is taken to be its own user.
+func ownerOfNewFiles(dir string) int {
+	if probe, err := os.CreateTemp(dir, "fairlead.owner."); err == nil {
+		probe.Close()
+		defer os.Remove(probe.Name())
+		if uid, known := ownerOf(probe.Name()); known {
+			return uid
+		}
+	}
+	return os.Geteuid()
+}
+
 // checkForeignFiles returns an error that names the server's files and folders that belong to another user, and that
-// this process cannot read and write.
-func checkForeignFiles(storeDir string) error {
+// this process cannot read and write. self is the owner of this process's new files.
+func checkForeignFiles(storeDir string, self int) error {
 	var foreign []string
 	check := func(name string, access uint32) {
-		if uid, denied := deniedBy(filepath.Join(storeDir, name), access); denied {
+		if uid, denied := deniedBy(filepath.Join(storeDir, name), access); denied && uid != self {
 			foreign = append(foreign, fmt.Sprintf("%s (owner %s)", name, userName(uid)))
 		}
 	}
