@@ -57,14 +57,12 @@ func (s *shell) onTerminal(text string) (screen func() string) {
 }
 
 // A script that is started on a terminal has it as stdin, even if all output goes to a file.
-func TestNoCommandAsksWhereNobodySeesTheQuestion(t *testing.T) {
+func TestCancelAndEraseDoNotAskIfStderrIsRedirected(t *testing.T) {
 	for _, c := range []struct {
 		command, says string
 		code, left    int
 	}{
 		{"cancel default --key acme", "cancelled 1 waiting job", 0, 0},
-		{"purge default", "1 job removed", 0, 0},
-		{"dead purge default", "no such call", exitFailure, 1}, // the fake has no dead letters, but the request is sent
 		{"erase default acme", "confirm with --yes", exitUsage, 1},
 	} {
 		agent := clienttest.New(t)
@@ -89,6 +87,34 @@ func TestPurgesAskOnATerminal(t *testing.T) {
 		left, _ := agent.Waiting()
 		if shown := screen(); left != 1 || !strings.Contains(shown, "permanently? [y/N] ") {
 			t.Errorf("%s: %d jobs left, %q", command, left, shown)
+		}
+	}
+}
+
+// In "fairlead purge default 2>&1 | tee log", only stdin is a terminal.
+func TestPurgesAskOnTheTerminalOfStdin(t *testing.T) {
+	for _, c := range []struct {
+		command, typed, says string
+		questions            int
+		code, left           int
+	}{
+		{"purge default", "n\n", "nothing was removed", 1, exitFailure, 1},
+		{"purge default", "y\n", "1 job removed", 1, 0, 0},
+		{"purge default --yes", "n\n", "1 job removed", 0, 0, 0},
+		{"dead purge default", "n\n", "nothing was removed", 1, exitFailure, 1},
+		{"dead purge default", "y\n", "no such call", 1, exitFailure, 1}, // the fake has no dead letters, but the request is sent
+		{"dead purge default --yes", "n\n", "no such call", 0, exitFailure, 1},
+	} {
+		agent := clienttest.New(t)
+		agent.Put(0, "acme", "m")
+		s := newShell(t, agent)
+		terminal, screen := terminalWith(t, c.typed)
+		s.app.stdin = terminal
+		code := s.run(strings.Fields(c.command)...)
+		left, _ := agent.Waiting()
+		out, shown := s.out.String()+s.errs.String(), screen()
+		if code != c.code || left != c.left || !strings.Contains(out, c.says) || strings.Contains(out, "[y/N]") || strings.Count(shown, "permanently? [y/N] ") != c.questions {
+			t.Errorf("%s, answered with %q: exit code %d, %d jobs left, output %q, terminal %q", c.command, c.typed, code, left, out, shown)
 		}
 	}
 }

@@ -28,7 +28,7 @@ deletes nothing.`,
   fairlead dead purge orders 1796000000000017`,
 		Args: cobra.MinimumNArgs(1),
 	}
-	yes := addYesFlag(command)
+	yes := addPurgeYesFlag(command)
 	filter := addDeadFilter(command)
 	command.RunE = a.addAdminFlag(command).withClient(func(ctx context.Context, c *client.Client, args []string) error {
 		p := deadPurge{client: c, queue: args[0], filter: filter()}
@@ -42,12 +42,12 @@ deletes nothing.`,
 		case len(p.seqs) > 0 && p.filter != api.DeadQuery{}:
 			return usagef("select dead letters either by SEQ, or with --key and other filters")
 		}
-		if !*yes && a.canAsk() {
+		if !*yes && isTerminal(a.stdin) {
 			which, err := p.describe(ctx)
 			if err != nil {
 				return explainOlderAgent(err)
 			}
-			if !confirm(a.stdin, a.stderr, "Delete "+which+" of queue "+p.queue+" permanently?") {
+			if !a.confirmPurge("Delete " + which + " of queue " + p.queue + " permanently?") {
 				return errNotConfirmed
 			}
 		}

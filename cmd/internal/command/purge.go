@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"strings"
 	"time"
 
@@ -44,7 +45,7 @@ support --kind, the command fails and deletes nothing.`,
 	}
 	socket, output, key := a.addAdminFlag(command), addOutputFlag(command, "table", "json"), addKeyFlag(command)
 	kindFilter := addKindFilter(command)
-	yes := addYesFlag(command)
+	yes := addPurgeYesFlag(command)
 	command.ValidArgsFunction = completeQueue(socket)
 	command.RunE = socket.withClient(func(ctx context.Context, c *client.Client, args []string) error {
 		kind, err := kindFilter()
@@ -59,7 +60,7 @@ support --kind, the command fails and deletes nothing.`,
 		if kind != nil {
 			waiting = -1 // the leader does not count waiting jobs by kind
 		}
-		if !*yes && a.canAsk() && !confirm(a.stdin, a.stderr, purgeQuestion(r, waiting)) {
+		if !*yes && isTerminal(a.stdin) && !a.confirmPurge(purgeQuestion(r, waiting)) {
 			return errNotConfirmed
 		}
 		sum, err := a.purgeAll(ctx, c, r, waiting)
@@ -119,6 +120,27 @@ func purgeQuestion(r client.PurgeRequest, waiting int64) string {
 // addYesFlag adds --yes to a command that goes ahead without a confirmation if it cannot ask for one.
 func addYesFlag(command *cobra.Command) *bool {
 	return command.Flags().Bool("yes", false, "do not ask for confirmation; the command never asks if stdin or stderr is not a terminal")
+}
+
+// addPurgeYesFlag is like addYesFlag, for a command that asks with confirmPurge.
+func addPurgeYesFlag(command *cobra.Command) *bool {
+	return command.Flags().Bool("yes", false, "do not ask for confirmation; the command never asks if stdin is not a terminal")
+}
+
+// confirmPurge is like confirm, for a stdin that is a terminal. It asks on that terminal even if stderr is redirected,
+// because a pipe into "tee" must not turn the question off.
+func (a *app) confirmPurge(question string) bool {
+	if terminal, ok := a.stdin.(*os.File); ok && !isTerminal(a.stderr) {
+		if _, err := terminal.Write(nil); err == nil {
+			return confirm(a.stdin, terminal, question)
+		}
+		// After "</dev/tty", stdin is open only for reading.
+		if screen, err := os.OpenFile("/dev/tty", os.O_WRONLY, 0); err == nil {
+			defer screen.Close()
+			return confirm(a.stdin, screen, question)
+		}
+	}
+	return confirm(a.stdin, a.stderr, question)
 }
 
 // canAsk reports whether somebody can see a question and answer it. A script whose output goes to a file may still have
