@@ -12,6 +12,7 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/backup"
 	"github.com/fairlead/fairlead/agent/internal/service/store"
 	"github.com/fairlead/fairlead/config"
+	"github.com/fairlead/fairlead/internal/shareddisk"
 )
 
 // BackupSummary says when a backup began, and how many streams and messages it holds.
@@ -43,6 +44,11 @@ func CreateBackup(ctx context.Context, cfg *config.Config, dir string, progress 
 	}
 	defer client.Close()
 	summary, err := backup.New(client.Wire(), client.Streams, store.WithFolder(cfg), progress).Create(ctx, dir)
+	if errors.Is(err, shareddisk.ErrReserved) { // only beside an embedded store
+		if bytes, interrupted := store.FolderOf(cfg.NATS.Embedded).BackupShortfall(ctx); interrupted == nil {
+			err = shareddisk.WithShortfall(err, bytes)
+		}
+	}
 	return summary, adviseOnPermissions(err, "--backup")
 }
 

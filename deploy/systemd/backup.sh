@@ -1,6 +1,6 @@
 #!/bin/sh
 # backup CONFIG FOLDER KEEP: makes a backup in FOLDER, names it after the time, links "latest" to it, and keeps the KEEP newest.
-# It keeps fewer if the backups would take the room that jobs need, but always the newest.
+# It keeps fewer if the backups would take the room that jobs need, but always the newest. It removes none unless that makes enough room.
 set -eu
 if [ $# -ne 3 ] || ! [ "$3" -ge 1 ] 2>/dev/null; then
 	echo "usage: $0 CONFIG FOLDER KEEP, where KEEP is the number of backups to keep, at least 1" >&2
@@ -32,13 +32,30 @@ older_backups() (
 	done
 )
 
+# make_room MIB removes the oldest backups until that much is freed. If the older backups hold less, it removes none, and fails.
+make_room() {
+	missing_kib=$(($1 * 1024)) chosen=''
+	for name in $(older_backups); do
+		[ "$missing_kib" -gt 0 ] || break
+		kib=$(du -sk "$folder/$name" | cut -f 1)
+		missing_kib=$((missing_kib - ${kib:-0})) chosen="$chosen $name"
+	done
+	if [ "$missing_kib" -gt 0 ]; then
+		echo "no backup was removed, because removing all but the newest would not free $1 MiB" >&2
+		return 1
+	fi
+	for name in $chosen; do
+		echo "removing the backup $name to make room" >&2
+		rm -r "${folder:?}/$name" || exit
+	done
+}
+
 while :; do
 	status=0
-	fairlead backup create "$folder/unfinished" --config "$config" || status=$?
-	oldest=$(older_backups | sed -n 1p)
-	if [ "$status" -ne $no_room ] || [ -z "$oldest" ]; then break; fi
-	echo "removing the backup $oldest to make room" >&2
-	rm -r "${folder:?}/$oldest"
+	result=$(fairlead backup create "$folder/unfinished" --config "$config") || status=$?
+	[ -z "$result" ] || printf '%s\n' "$result"
+	needed=$(printf '%s\n' "$result" | sed -n 's/.*: needs another \([1-9][0-9]*\) MiB$/\1/p')
+	if [ "$status" -ne $no_room ] || [ -z "$needed" ] || ! make_room "$needed"; then break; fi
 done
 
 # A backup that may lack jobs fails, but can be restored. One without checksums cannot, and the next run reuses its folder.

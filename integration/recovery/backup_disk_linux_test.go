@@ -26,7 +26,9 @@ func TestABackupLeavesRoomForJobs(t *testing.T) {
 	a, dir := harness.StartAgent(t, d.settings), filepath.Join(d.path, "backup")
 	publishNoise(a, 6)
 	d.leave(20)
-	_, stderr, code := harness.Command(t, nil, "backup", "create", dir, "--config", configPath(a))
+	stdout, stderr, code := harness.Command(t, nil, "backup", "create", dir, "--config", configPath(a))
+	// The backup needs twice its 6 MiB and a little more, above the 32 MiB that it leaves.
+	harness.Equal(t, "the output", stdout, dir+": needs another 25 MiB\n")
 	harness.Equal(t, "the exit code", code, 73)
 	harness.WantText(t, stderr, "32 MiB", "another disk")
 	harness.Equal(t, "the free MiB", d.free()>>20 >= 19, true)
@@ -45,15 +47,25 @@ func TestNightlyBackupsMakeRoomButKeepTheNewest(t *testing.T) {
 		output, code := nightlyBackup(t, a.Dir, configPath(a), folder, "7")
 		harness.Equal(t, "the exit code after "+output, code, 0)
 	}
-	harness.Equal(t, "the backups beside the newest", strings.Count(listBackups(t, folder), "Z"), 2)
+	before := listBackups(t, folder)
+	harness.Equal(t, "the backups beside the newest", strings.Count(before, "Z"), 2)
 
+	// The two older backups hold 8 MiB. With 34 MiB free, they make enough room.
 	newest, _ := os.Readlink(filepath.Join(folder, "latest"))
-	d.leave(20)
+	for _, mib := range []int64{20, 30} {
+		free := d.leave(mib)
+		output, code := nightlyBackup(t, a.Dir, configPath(a), folder, "7")
+		harness.Equal(t, "the exit code without room after "+output, code, 73)
+		harness.WantText(t, output, "no backup was removed")
+		harness.Equal(t, "the folder", listBackups(t, folder), before+", unfinished")
+		a.Publish("q", "still accepted")
+		free()
+	}
+	d.leave(34)
 	output, code := nightlyBackup(t, a.Dir, configPath(a), folder, "7")
-	harness.Equal(t, "the exit code without room after "+output, code, 73)
-	harness.Equal(t, "the folder", listBackups(t, folder), "NEW, latest, unfinished")
+	harness.Equal(t, "the exit code with just enough room after "+output, code, 0)
+	harness.Equal(t, "the folder", listBackups(t, folder), newest+", NEW, latest")
 	harness.ReadText(t, filepath.Join(folder, newest, "SHA256SUMS"))
-	a.Publish("q", "still accepted")
 }
 
 // backupFromAnotherDisk returns a backup of an agent with the settings of d, after publish has given it jobs.

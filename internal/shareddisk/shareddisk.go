@@ -10,6 +10,18 @@ import (
 // ErrReserved means that a file was not written, because the store on the same disk needs the remaining space.
 var ErrReserved = errors.New("the rest of the disk is needed for jobs")
 
+// ShortfallError adds to an error that wraps [ErrReserved] how much more free space the whole task needs.
+type ShortfallError struct {
+	error
+	MiB uint64 // an estimate, and at least 1
+}
+
+// WithShortfall returns err as a [ShortfallError] for the given bytes.
+func WithShortfall(err error, bytes uint64) error { return &ShortfallError{err, bytes>>20 + 1} }
+
+// Unwrap returns the error that wraps [ErrReserved].
+func (e *ShortfallError) Unwrap() error { return e.error }
+
 // poolTolerance is how much the free space of one pool may change between two measurements, in bytes.
 const poolTolerance = 4 << 20
 

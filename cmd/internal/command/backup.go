@@ -2,6 +2,7 @@ package command
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -10,6 +11,7 @@ import (
 	"github.com/fairlead/fairlead/agent"
 	"github.com/fairlead/fairlead/cmd/internal/backup"
 	"github.com/fairlead/fairlead/config"
+	"github.com/fairlead/fairlead/internal/shareddisk"
 )
 
 // defaultSkip is the default of "backup skip --by". It exceeds the number of jobs that most queues receive between two
@@ -46,7 +48,8 @@ exits with 1.
 DIR must be a new folder, an empty folder, or the folder of an interrupted backup. "fairlead
 permissions --backup" lists the NATS permissions that this command needs. For an embedded server, run
 the command on the agent's host, as the agent's user. If DIR is on the same disk as the store, the
-backup leaves 256 MiB free for jobs. If it cannot, it removes its files and exits with 73.`,
+backup leaves 256 MiB free for jobs. If it cannot, it removes its files, prints an estimate of the
+room that it lacks, and exits with 73.`,
 		Example: `  fairlead backup create backups/monday --config fairlead.yaml`,
 		Args:    cobra.ExactArgs(1),
 	}
@@ -97,6 +100,9 @@ func (a *app) runBackup(ctx context.Context, path, dir, verb string, operation f
 	if err != nil && ctx.Err() != nil {
 		return fmt.Errorf("the command did not finish (%w): run the command again", context.Cause(ctx))
 	} else if err != nil {
+		if short, ok := errors.AsType[*shareddisk.ShortfallError](err); ok {
+			fmt.Fprintf(a.stdout, "%s: needs another %d MiB\n", dir, short.MiB) // deploy/systemd/backup.sh reads this line
+		}
 		return err
 	}
 	_, err = fmt.Fprintf(a.stdout, "%s: %s %s with %s, as of %s\n",

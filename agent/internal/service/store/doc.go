@@ -1,5 +1,5 @@
 // Package store looks after the folder in which an embedded NATS server keeps its data. It finds the folder, checks who
-// owns and uses it, watches its disk, and opens the socket through which a backup reaches the running server.
+// owns and uses it, and watches its disk. For a backup, it opens a socket to the running server, and estimates the room.
 //
 // # Guarantees
 //

@@ -65,9 +65,11 @@ func Prepare(cfg *config.Config, log hclog.Logger) (config.NATS, error) {
 	return n, nil
 }
 
+func (f Folder) streamsDir() string { return filepath.Join(string(f), dataDir, "$G", "streams") }
+
 // IsEmpty reports whether the folder is known to hold no stream.
 func (f Folder) IsEmpty() bool {
-	streams, err := os.ReadDir(filepath.Join(string(f), dataDir, "$G", "streams"))
+	streams, err := os.ReadDir(f.streamsDir())
 	return errors.Is(err, fs.ErrNotExist) || err == nil && len(streams) == 0
 }
 
