@@ -208,7 +208,9 @@ func (b *Bucket) run() {
 func (b *Bucket) watch() error {
 	ctx, cancel := context.WithCancel(b.ctx)
 	defer cancel()
-	kv, err := b.w.JS.KeyValue(ctx, b.name)
+	kv, err := wire.Permitted(ctx, b.w, "$JS.API.STREAM.INFO.KV_"+b.name, func(ctx context.Context) (jetstream.KeyValue, error) {
+		return b.w.JS.KeyValue(ctx, b.name)
+	})
 	if err != nil {
 		return wire.Translate(err)
 	}

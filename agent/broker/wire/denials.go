@@ -119,6 +119,8 @@ func (w *Wire) Deny(err error) *NotPermittedError {
 	w.mu.Unlock()
 	if refused.Direction == rights.Publish {
 		w.Writes.handleDenial(refused)
+	} else if inbox, ok := strings.CutSuffix(refused.Subject, "*"); ok && strings.HasPrefix(w.NC.Current().NewRespInbox(), inbox) {
+		w.deniedInbox.Store(refused)
 	}
 	return refused
 }
@@ -136,14 +138,16 @@ func (w *Wire) Denied(dir rights.Direction, subject string) *NotPermittedError {
 	return nil
 }
 
-// Missing returns one message for each permission that the server has denied this agent within the last minute.
+// Missing returns one message for each permission that the server has denied this agent within the last minute. A denied
+// subscription for replies is listed until the connection ends, because nothing retries it.
 func (w *Wire) Missing() (list []string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	listed := map[string]bool{}
+	listed, inbox := map[string]bool{}, w.deniedInbox.Load()
 	for _, d := range w.denials {
 		key := d.err.Direction.String() + cmp.Or(d.err.Missing.Subject, d.err.Subject)
-		if time.Since(d.last) > denialTTL || listed[key] {
+		lasting := inbox != nil && *d.err == *inbox
+		if !lasting && time.Since(d.last) > denialTTL || listed[key] {
 			continue // too old, or already listed
 		}
 		listed[key] = true
@@ -155,6 +159,9 @@ func (w *Wire) Missing() (list []string) {
 // Permitted runs a callback that sends a request to the given subject, and makes it fail at once if NATS denies
 // permission for that subject. NATS does not reply to a denied request, so the callback would otherwise wait for its
 // timeout. After a denial, Permitted cancels the callback's context and returns a [*NotPermittedError].
+//
+// If NATS has denied the subscription for replies, the call times out, and may have taken effect. Its error stays a
+// timeout, because callers skip optional work that is denied, but its text names that permission.
 func Permitted[T any](ctx context.Context, w *Wire, subject string, call func(context.Context) (T, error)) (T, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -171,6 +178,8 @@ func Permitted[T any](ctx context.Context, w *Wire, subject string, call func(co
 	w.mu.Unlock()
 	if cause := context.Cause(ctx); err != nil && errors.Is(cause, nats.ErrPermissionViolation) {
 		err = cause // a *NotPermittedError
+	} else if denied := w.deniedInbox.Load(); denied != nil && errors.Is(err, context.DeadlineExceeded) {
+		err = Explain(Translate(err), "%s", denied.Sentence())
 	}
 	return v, err
 }

@@ -15,6 +15,8 @@ func Translate(err error) error {
 	switch {
 	case err == nil:
 		return nil
+	case errors.Is(err, ErrUnavailable) && errors.As(err, new(*ExplainedError)):
+		return err // its text names a better cause
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, jetstream.ErrJetStreamNotEnabled):
 		return fmt.Errorf("%w: %w", ErrUnavailable, err)
 	case errors.Is(err, nats.ErrReconnectBufExceeded):

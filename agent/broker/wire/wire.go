@@ -56,6 +56,8 @@ type Wire struct {
 
 	refusedSubs subscriptionRefusals
 	storeFull   atomic.Pointer[error] // see StoreFull
+	// deniedInbox is set if NATS has denied this connection the subscription that receives the replies to its requests.
+	deniedInbox atomic.Pointer[NotPermittedError]
 
 	mu           sync.Mutex
 	denials      []denial                  // the permissions that the server has denied
@@ -101,6 +103,7 @@ func (w *Wire) MaxPayload() int64 {
 // all pending writes. Those that were already sent get [ErrOutcomeUnknown].
 func (w *Wire) Disconnected() {
 	w.refusedSubs.onCurrentConn.Store(false) // the next connection sends all subscriptions again
+	w.deniedInbox.Store(nil)
 	w.Writes.failAll()
 }
 
