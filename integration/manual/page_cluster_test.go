@@ -2,7 +2,6 @@ package manual
 
 import (
 	"fmt"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -13,23 +12,27 @@ import (
 
 const clusterConf = "../../deploy/nats/cluster.conf"
 
-// givenThreeHosts returns what a page's hosts nats1, nats2 and nats3 become. Each gets the shipped cluster.conf, with
-// loopback ports and a folder of its own. The page's command for one host starts all three, with the page's variables.
+// givenThreeHosts returns what a page's hosts nats1, nats2 and nats3 become. The page edits a copy of the shipped
+// cluster.conf. Each host gets that copy, with loopback ports and a folder of its own. The page's command for one host
+// starts all three, with the page's variables.
 func givenThreeHosts(t *testing.T) (replaced []string) {
 	t.Helper()
+	harness.ReadText(t, clusterConf) // makes the file an input of Go's test cache
+	shipped, err := filepath.Abs(clusterConf)
+	if err != nil {
+		t.Fatal(err)
+	}
 	var start []string
 	for _, host := range []string{"nats1", "nats2", "nats3"} {
 		address := func() string { return fmt.Sprint("127.0.0.1:", harness.FreePort(t)) }
 		dir, clients, routes, monitor := harness.TempDir(t), address(), address(), address()
-		local := strings.NewReplacer("port: 4222", "listen: "+clients, "port: 6222", "listen: "+routes, "127.0.0.1:8222", monitor, "/var/lib/nats", dir)
+		local := fmt.Sprintf("s|port: 4222|listen: %s|; s|port: 6222|listen: %s|; s|127.0.0.1:8222|%s|; s|/var/lib/nats|%s|", clients, routes, monitor, dir)
 		file := filepath.Join(dir, "cluster.conf")
-		if err := os.WriteFile(file, []byte(local.Replace(harness.ReadText(t, clusterConf))), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		start = append(start, fmt.Sprintf("sed '%s' cluster.conf >%s", local, file))
 		start = append(start, fmt.Sprintf("serve env SERVER_NAME=%s %s -c %s", host, harness.NATSBinary, file))
 		replaced = append(replaced, host+":4222", clients, host+":6222", routes, "127.0.0.1:8222", monitor)
 	}
-	return append(replaced, "nats-server -c cluster.conf", strings.Join(start, "; "))
+	return append(replaced, "deploy/nats/cluster.conf", shipped, "nats-server -c cluster.conf", strings.Join(start, "; "))
 }
 
 // The tests of the Compose files keep their users' permissions right.
