@@ -71,6 +71,41 @@ func TestAJobShowsItsStepsAndEstimates(t *testing.T) {
 	b.clean(a)
 }
 
+// The agent keeps only the start of an attempt's latest run, which follows the steps of its earlier runs.
+func TestAnAttemptDoesNotStartAfterItsSteps(t *testing.T) {
+	a := startAgentWith(t, "reports-1", fmt.Sprintf("{embedded: {store_dir: %q}}", t.TempDir()), strings.Replace(queuesWithSteps, "steps: true", "steps: true, history: 1h", 1))
+	a.publish("reports", "acme", 0, 1)
+	run := a.takeReport()
+	a.putStep(run, "plan", "1")
+	a.post(run+"/nack", url.Values{"delay": {"20ms"}})
+	run = a.takeReport()
+	a.putStep(run, "draft", "2")
+	a.putStep(run, "cool-off", `"2020-01-01T00:00:00Z"`)
+	a.post(run+"/snooze", url.Values{"delay": {"20ms"}, "pause": {"sleep"}})
+	run = a.takeReport()
+	a.putStep(run, "send", "3")
+
+	b := open(t, a, "light")
+	b.visit(a.link())
+	page := fmt.Sprint("/queues/reports/jobs/", b.firstSeq("queue=reports&state=running"))
+	check := func(state string) {
+		b.show(a, page)
+		b.reads(".verdict", state)
+		b.reads("[data-row=Steps]", "a sleep at its start")
+		b.until("attempt 1 before its step, and attempt 2 at its first step", `(() => {
+			const times = (row) => [...document.querySelectorAll('[data-row=' + row + '] li > div > time')].map((time) => time.dateTime);
+			const [, first, second] = times('Timeline'), [plan, draft] = times('Steps');
+			return first !== plan && Date.parse(first) <= Date.parse(plan) && second === draft;
+		})()`)
+		b.reads("[data-row=Timeline] li:nth-child(3)", "Its latest run began")
+		b.legible("resumed-" + strings.Fields(state)[0])
+	}
+	check("Attempt 2 is running")
+	a.post(run+"/ack", nil)
+	check("Finished after 2 attempts")
+	b.clean(a)
+}
+
 func TestAPausedJobHasOneNameAndKeepsItsStepsWhenItIsDone(t *testing.T) {
 	const tenant = "customer-3f2504e0-4f89-41d3-9a0c-0305e82c3301"
 	a := startAgentWith(t, "reports-1", fmt.Sprintf("{embedded: {store_dir: %q}}", t.TempDir()), strings.Replace(queuesWithSteps, "steps: true", "steps: true, history: 1h", 1))

@@ -10,6 +10,7 @@ import { jobTable, stateBadges, TONES } from './jobs.js';
 import { estimatedPlace, estimatedStart, hasEnded, loggedSteps, storedSteps, summary, timeline } from './story.js';
 
 const JOBS_PER_PAGE = 25; // as in the list that led to the job
+const STEP_TIMES = 'A step is shown at its end, and a sleep at its start.'; // a sleep is stored when it begins
 
 let acting = false; // a second click does nothing
 
@@ -88,8 +89,8 @@ function actions(job, page) {
 
 /** @type {(job: Job, page: JobPage) => Child[]} */
 const results = (job, page) => [
-  job.steps && card('Steps', 'These steps are stored, and do not run again.', storedSteps(job)),
-  job.step_log && card('Steps', `When each one ended.${job.step_log.earlier ? ` The first ${job.step_log.earlier} are not listed.` : ''}`, loggedSteps(job.step_log)),
+  job.steps && card('Steps', `These steps are stored, and do not run again. ${STEP_TIMES}`, storedSteps(job)),
+  job.step_log && card('Steps', `${STEP_TIMES}${job.step_log.earlier ? ` The first ${job.step_log.earlier} are not listed.` : ''}`, loggedSteps(job.step_log)),
   job.progress !== undefined && card('Progress', '', block(JSON.stringify(job.progress, null, 2))),
   job.output !== undefined && card('Output', '', block(JSON.stringify(job.output, null, 2))),
   job.output_dropped && card('Output', '', empty("The output was larger than the queue's history.max_output, or its worker could not send it.")),

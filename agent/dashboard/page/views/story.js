@@ -93,13 +93,27 @@ export const loggedSteps = ({ steps }) => h('ol.timeline', {},
 const step = (tone, title, time, ...body) => h(`li.${tone}`, {},
   h('div', {}, h('b', {}, title), time && timestamp(time)), ...body);
 
+/**
+ * An attempt that pauses keeps only the start of its latest run. This returns the time of the first known step of its earlier runs.
+ * Steps from before the job was published belong to a dead letter, and a signal can arrive before any run.
+ * @type {(attempt: Attempt, job: Job) => string | undefined}
+ */
+function stepBeforePause({ attempt, started_at: start }, job) {
+  const since = attempt === 1 ? job.enqueued_at : job.attempts.find((one) => one.attempt === attempt - 1)?.ended_at;
+  if (!since || !start) return undefined;
+  const steps = job.steps ?? job.step_log?.steps ?? [];
+  return steps.find(({ at, signal }) => !signal && Date.parse(at) > Date.parse(since) && Date.parse(at) < Date.parse(start))?.at;
+}
+
 /** @type {(attempt: Attempt, job: Job, now: string) => HTMLElement} */
 function attemptStep(attempt, job, now) {
   const { started_at: start, agent, error } = attempt;
   const running = job.state === 'running' && attempt === job.attempts.at(-1);
   const end = running ? now : attempt.ended_at;
   const said = [start && end && `for ${between(start, end)}`, agent && `on ${visible(agent)}`].filter(Boolean).join(' ');
-  return step(error ? 'bad' : 'busy', `Attempt ${attempt.attempt}${error ? ' failed' : ''}`, start,
+  const earlier = stepBeforePause(attempt, job);
+  return step(error ? 'bad' : 'busy', `Attempt ${attempt.attempt}${error ? ' failed' : ''}`, earlier ?? start,
+    earlier && start && h('p.hint', {}, 'Shown at its earliest listed step. Its latest run began on ', timestamp(start), '.'),
     said && h('p.hint', {}, `${running ? 'Running' : 'Ran'} ${said}`), error && block(error, 'bad'));
 }
 
