@@ -13,7 +13,10 @@ import (
 	"github.com/fairlead/fairlead/integration/internal/harness"
 )
 
-var releasesWithSteps = harness.JournalReleases[slices.Index(harness.JournalReleases, harness.WithSteps):]
+var (
+	releasesWithSteps    = harness.JournalReleases[slices.Index(harness.JournalReleases, harness.WithSteps):]
+	releasesWithStepLogs = harness.JournalReleases[slices.Index(harness.JournalReleases, harness.WithStepLogs):]
+)
 
 // stepsFile is for the releases that know steps, tombstones and cost_burst.
 const stepsFile = `
@@ -37,7 +40,11 @@ func TestStepsTombstonesAndBudgetsSurviveAChangeOfRelease(t *testing.T) {
 				}
 				server := harness.StartNATS(t)
 				a := harness.StartAgent(t, harness.Settings{ID: "writer", NATS: server.URL, YAML: stepsFile, Binary: writer})
-				checks := []func(*harness.Agent){leaveSteps(a), leaveTombstone(a, server), leaveDebt(a)}
+				var checks []func(*harness.Agent)
+				if slices.Contains(releasesWithStepLogs, commit) {
+					checks = append(checks, leaveStepLog(a))
+				}
+				checks = append(checks, leaveSteps(a), leaveTombstone(a, server), leaveDebt(a))
 				a.Stop()
 				server.Restart(func() {
 					harness.Equal(t, "removing the index", os.Remove(filepath.Join(server.Dir, "jetstream/$G/streams/FL_SCHEDULES_jobs/msgs/index.db")), nil)
@@ -86,6 +93,30 @@ func leaveSteps(a *harness.Agent) func(*harness.Agent) {
 		job := a.JobBySeq(asleep)
 		harness.Equal(t, "the state of the sleeping job", job.State, "retrying")
 		harness.Equal(t, "the steps of the sleeping job", len(job.Steps), 1)
+	}
+}
+
+// leaveStepLog leaves a job that is done, with two steps more than its log can list.
+func leaveStepLog(a *harness.Agent) func(*harness.Agent) {
+	a.Submit("logged")
+	d := a.App("q").Hold(1)[0]
+	for i := range api.MaxLoggedSteps + 2 {
+		a.Step(d, fmt.Sprint("step", i), "1")
+	}
+	harness.Equal(a.T, "ack", a.SettleOne(d, api.Settlement{Result: api.Ack}), api.StatusOK)
+	logAt := func(a *harness.Agent) (log *api.StepLog) {
+		harness.Eventually(a.T, "the job has a log of its steps", harness.Timeout, func() bool {
+			var job api.Job
+			err := a.AdminCall("GET", fmt.Sprint("/v1/queues/q/jobs/", d.Seq), "", &job)
+			log = job.StepLog
+			return err == nil && log != nil
+		})
+		return log
+	}
+	written := logAt(a)
+	harness.Equal(a.T, "the listed and the earlier steps", fmt.Sprint(len(written.Steps), written.Earlier), fmt.Sprint(api.MaxLoggedSteps, 2))
+	return func(a *harness.Agent) {
+		harness.Equal(a.T, "the log of steps", fmt.Sprint(*logAt(a)), fmt.Sprint(*written))
 	}
 }
 

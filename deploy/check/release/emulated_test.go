@@ -20,13 +20,15 @@ func TestOnAnEmulatedHost(t *testing.T) {
 	files := hostFiles(t)
 	addExternalNATS(t, files)
 	mustRun(t, "", "cp", releasedPackage(t, cache, release080, "0.8.0"), files+"/old.deb")
-	mustRun(t, "", "cp", releasedPackage(t, cache, release090, "0.9.0"), files+"/embedded.deb")
+	mustRun(t, "", "cp", releasedPackage(t, cache, release090, "0.9.0"), files+"/0.9.0.deb")
+	mustRun(t, "", "cp", releasedPackage(t, cache, release100, "1.0.0"), files+"/1.0.0.deb")
 	m := startMachine(t, cache)
 	mustRun(t, files, "tar", "-cf", m.dir+"/files.tar", ".")
 	m.do("unpack", m.dir+"/files.tar")
 
 	m.do("run", "sh -eux upgrade.sh deb")
-	m.do("run", "sh -eux upgrade_embedded.sh")
+	m.do("run", "sh -eux upgrade_embedded.sh 0.9.0.deb")
+	m.do("run", "sh -eux upgrade_embedded.sh 1.0.0.deb")
 	m.do("run", "sh -eux page.sh")
 	m.do("run", "sh -eux faults.sh before_power_cut")
 	m.cutPower()
@@ -35,8 +37,11 @@ func TestOnAnEmulatedHost(t *testing.T) {
 	m.do("run", "sh -eux faults.sh full_disk")
 }
 
-// release090 is the first release whose packages have an embedded server.
-const release090 = "a62ddd4f"
+// The packages of these releases have an embedded server.
+const (
+	release090 = "a62ddd4f"
+	release100 = "bc7e47d0"
+)
 
 // releasedPackage returns the Debian package that an earlier release builds. It keeps that release in the folder cache.
 func releasedPackage(t *testing.T, cache, commit, version string) string {

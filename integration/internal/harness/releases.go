@@ -22,11 +22,14 @@ const (
 	WithSignals    = "9e4a1be9"
 	WithFollowUps  = "340faac2"
 	WithSpareSlots = "a62ddd4f"
+	WithStepLogs   = "bc7e47d0"
 )
 
 // JournalReleases lists the releases that can share a queue with the code under test. They are the commits in
 // .ci/releases.
-var JournalReleases = []string{JournalV1, WithJobTable, WithErasures, WithEvents, WithSteps, WithSignals, WithFollowUps, WithSpareSlots}
+var JournalReleases = []string{
+	JournalV1, WithJobTable, WithErasures, WithEvents, WithSteps, WithSignals, WithFollowUps, WithSpareSlots, WithStepLogs,
+}
 
 // Rolled returns those of the given releases whose programs and rolling upgrades this run tests; see [longtest.Releases].
 func Rolled(releases []string) []string {

@@ -1,8 +1,8 @@
 # shellcheck shell=sh source=/dev/null
-# upgrade_embedded.sh: upgrades embedded.deb, which is 0.9.0's package with its own server. A second upgrade meets a running job.
+# upgrade_embedded.sh PACKAGE: upgrades an earlier release's package, which has its own server. A second upgrade meets a running job.
 . ./prelude.sh
 
-dpkg -i embedded.deb
+dpkg -i "$1"
 systemctl enable --now fairlead
 fairlead wait
 fairlead publish default --id waiting 'before the upgrade'
@@ -15,7 +15,7 @@ fairlead wait
 fairlead status --fail-on-warning
 fairlead job default --id delayed | grep '^state *delayed' || fail "the delayed job is gone"
 
-systemd-run --unit=long-job fairlead work default --concurrency 2 -- sh -c 'echo started >>/run/starts; until [ -e /run/release ]; do sleep 1; done'
+systemd-run --collect --unit=long-job fairlead work default --concurrency 2 -- sh -c 'echo started >>/run/starts; until [ -e /run/release ]; do sleep 1; done'
 eventually test -s /run/starts
 dpkg -i fairlead_*.deb
 fairlead wait
@@ -27,4 +27,4 @@ timeout 60 fairlead job default --id waiting --wait | grep '^state *done' || fai
 
 systemctl stop long-job
 dpkg --purge fairlead
-rm -rf /etc/fairlead /var/lib/fairlead
+rm -rf /etc/fairlead /var/lib/fairlead /run/starts /run/release
