@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"time"
 
+	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 )
 
@@ -25,7 +27,7 @@ func (w *Wire) Scan(ctx context.Context, stream string, from jetstream.ConsumerC
 		return err
 	}
 	defer w.deleteConsumer(consumer)
-	return scan(ctx, consumer, limit, f)
+	return w.scan(ctx, consumer, limit, f)
 }
 
 // ScanAtLeader is like [Wire.Scan], but reads only from the stream's leader. Use it to build an index, because a
@@ -38,7 +40,7 @@ func (w *Wire) ScanAtLeader(ctx context.Context, stream string, from jetstream.C
 		}
 		if at, on := w.cachedLocation(stream), consumer.CachedInfo().Cluster; at.replicas <= 1 || on == nil || on.Leader == at.leader {
 			defer w.deleteConsumer(consumer)
-			return scan(ctx, consumer, limit, f)
+			return w.scan(ctx, consumer, limit, f)
 		}
 		w.deleteConsumer(consumer)
 	}
@@ -70,35 +72,66 @@ func (w *Wire) deleteConsumer(consumer jetstream.Consumer) {
 
 // scan fetches up to limit messages from consumer and passes them to f. It fails if a message is lost in transit, or if
 // the consumer stops before the end.
-func scan(ctx context.Context, consumer jetstream.Consumer, limit int, f func(*Stored)) error {
-	stream := consumer.CachedInfo().Stream
+func (w *Wire) scan(ctx context.Context, consumer jetstream.Consumer, limit int, f func(*Stored)) error {
+	info := consumer.CachedInfo()
 	delivered := uint64(0)
-	for left := consumer.CachedInfo().NumPending; left > 0 && limit > 0; {
-		batch, err := consumer.Fetch(min(int(left), limit, scanBatchSize), jetstream.FetchMaxWait(AnswerWait))
-		if err != nil {
-			return fmt.Errorf("stream %s cannot be read: %w", stream, Translate(err))
-		}
+	for left := info.NumPending; left > 0 && limit > 0; {
 		before := limit
-		for m := range batch.Messages() {
+		for m, err := range w.fetch(info, min(int(left), limit, scanBatchSize)) {
+			if err != nil {
+				return fmt.Errorf("stream %s cannot be read: %w", info.Stream, Translate(err))
+			}
 			meta, err := m.Metadata()
 			if err != nil {
 				continue
 			}
 			if delivered++; meta.Sequence.Consumer != delivered {
-				return Explain(ErrUnavailable, "a message of stream %s was lost between NATS and the agent", stream)
+				return Explain(ErrUnavailable, "a message of stream %s was lost between NATS and the agent", info.Stream)
 			}
-			f(&Stored{Subject: m.Subject(), Seq: meta.Sequence.Stream, Header: m.Headers(), Time: meta.Timestamp})
+			f(&Stored{Subject: m.Subject, Seq: meta.Sequence.Stream, Header: m.Header, Time: meta.Timestamp})
 			limit--
 			if left = meta.NumPending; left == 0 {
 				return nil // any other expected messages have been removed
 			}
 		}
-		if err := errors.Join(batch.Error(), ctx.Err()); err != nil {
-			return fmt.Errorf("stream %s cannot be read: %w", stream, Translate(err))
+		if err := ctx.Err(); err != nil {
+			return fmt.Errorf("stream %s cannot be read: %w", info.Stream, Translate(err))
 		}
 		if limit == before {
-			return Explain(ErrUnavailable, "NATS stopped sending messages before the end of stream %s", stream)
+			return Explain(ErrUnavailable, "NATS stopped sending messages before the end of stream %s", info.Stream)
 		}
 	}
 	return nil
+}
+
+// fetch requests n messages from a consumer, and yields them until the request expires or the server falls silent. The
+// Fetch of nats.go has one deadline for a whole batch, so on a slow link it drops messages that are still under way.
+func (w *Wire) fetch(from *jetstream.ConsumerInfo, n int) iter.Seq2[*nats.Msg, error] {
+	return func(yield func(*nats.Msg, error) bool) {
+		sub, err := w.NC.SubscribeSync(w.NC.NewInbox())
+		if err != nil {
+			yield(nil, err)
+			return
+		}
+		defer func() { _ = sub.Unsubscribe() }()
+		_ = sub.SetPendingLimits(-1, -1) // the request limits what can arrive
+		body := fmt.Appendf(nil, `{"batch":%d,"expires":%d}`, n, AnswerWait)
+		if err := w.NC.PublishRequest("$JS.API.CONSUMER.MSG.NEXT."+from.Stream+"."+from.Name, sub.Subject, body); err != nil {
+			yield(nil, err)
+			return
+		}
+		for range n {
+			m, err := sub.NextMsg(AnswerWait + time.Second) // the server's report of the expiry gets a second to arrive
+			isStatus := err == nil && m.Reply == ""
+			if errors.Is(err, nats.ErrTimeout) || isStatus && m.Header.Get("Status") == "408" {
+				return
+			}
+			if isStatus {
+				err = Explain(ErrUnavailable, "the JetStream consumer answered with status %s %s", m.Header.Get("Status"), m.Header.Get("Description"))
+			}
+			if !yield(m, err) || err != nil {
+				return
+			}
+		}
+	}
 }
