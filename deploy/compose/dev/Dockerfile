@@ -1,11 +1,12 @@
 # The development image. make release builds the production image, without Docker.
 FROM golang:1.27-alpine AS build
 ENV CGO_ENABLED=0 GOTOOLCHAIN=auto
+RUN apk add --no-cache git
 WORKDIR /src
 COPY go.mod release.mod release.sum ./
 RUN go mod download -modfile=release.mod
 COPY . .
-RUN go build -modfile=release.mod -buildvcs=false -tags=timetzdata -o /out/fairlead ./cmd/fairlead
+RUN deploy/release/build -buildvcs=false -o /out/fairlead ./cmd/fairlead
 
 FROM alpine:3
 # New volumes take their owner from these folders.
