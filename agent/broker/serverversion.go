@@ -19,8 +19,9 @@ func (c *Client) OldServer() string {
 	return fmt.Sprintf("the NATS server has version %s, but Fairlead needs %s or later. Queues may not work until you upgrade the server", version, OldestServer)
 }
 
-// CrashWarning returns a warning if the agent is connected to a single server that can bring deleted jobs back after a
-// crash, and "" otherwise. A dev agent gets none, because it keeps no jobs.
+// CrashWarning returns a warning if the agent is connected to a single server that can bring deleted jobs back after one
+// crash, and "" otherwise. A dev agent gets none, because it keeps no jobs. Newer servers can do so after two crashes,
+// but get no warning, because no release of NATS fixes that.
 func (c *Client) CrashWarning() string {
 	const fault = "If it is killed, delayed jobs that were acked or cancelled can run"
 	switch version := c.wire.NC.ConnectedServerVersion(); {
@@ -29,7 +30,8 @@ func (c *Client) CrashWarning() string {
 	case c.server != nil:
 		return fmt.Sprintf(`this agent was built from source, and embeds nats-server %s. %s. Install a package of Fairlead, or build it with "make released"`, version, fault)
 	default:
-		return fmt.Sprintf("the NATS server has version %s. %s. Upgrade it to 2.14.11, or to 2.15.4 or later", version, fault)
+		return fmt.Sprintf("the NATS server has version %s. %s. Upgrade it to 2.14.11, or to 2.15.4 or later. "+
+			"That makes the fault rarer, because it then takes two kills", version, fault)
 	}
 }
 

@@ -116,7 +116,7 @@ func TestWhoIsWarnedOfDeletedJobsThatReturn(t *testing.T) {
 	external := func(version, cluster string) config.NATS {
 		return config.NATS{URLs: []string{startVersionServer(t, version, cluster)}}
 	}
-	const upgrade = "Upgrade it to 2.14.11, or to 2.15.4 or later"
+	const upgrade = "Upgrade it to 2.14.11, or to 2.15.4 or later. That makes the fault rarer, because it then takes two kills"
 	for name, row := range map[string]struct {
 		nats config.NATS
 		cure string // "" for no warning
