@@ -34,21 +34,32 @@ func (m *Message) setTiming(delay, at, replace string) *api.Error {
 	return nil
 }
 
-// duplicateLocked reports whether m repeats the tenant and ID of an earlier job, under m's dedup mode.
-func (q *queue) duplicateLocked(m *Message) bool {
+// originalLocked returns the sequence, or else the handle, of the earlier job whose tenant and ID m repeats under its dedup
+// mode. Both are zero if m is no duplicate.
+func (q *queue) originalLocked(m *Message) (seq uint64, handle string) {
 	if m.ID == "" || m.dedup == api.DedupNone || m.replaces {
-		return false
+		return 0, ""
 	}
-	stored, delayed := q.ids[m.Key+"\x00"+m.ID], slices.ContainsFunc(q.delayed, m.sharesID)
+	seq = q.ids[m.Key+"\x00"+m.ID]
+	if i := slices.IndexFunc(q.delayed, m.sharesID); i >= 0 {
+		handle = q.delayed[i].Handle
+	}
 	switch {
 	case m.dedup == api.DedupUnfinished:
-		return delayed || slices.ContainsFunc(q.messages, func(o *Message) bool { return o.Key == m.Key && o.ID == m.ID && !o.finished })
+		seq = 0
+		if i := slices.IndexFunc(q.messages, func(o *Message) bool { return o.Key == m.Key && o.ID == m.ID && !o.finished }); i >= 0 {
+			seq = q.messages[i].Seq
+		}
 	case m.dedup == api.DedupWindow:
-		return delayed || stored
 	case m.delay > 0: // By default, delayed and immediate jobs are never duplicates of each other.
-		return delayed
+		return 0, handle
+	default:
+		return seq, ""
 	}
-	return stored
+	if seq > 0 {
+		return seq, ""
+	}
+	return 0, handle
 }
 
 func (m *Message) sharesID(d api.Delayed) bool { return d.Key == m.Key && d.ID == m.ID }

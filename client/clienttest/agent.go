@@ -248,11 +248,12 @@ func (a *Agent) Put(level int, key, data string) {
 }
 
 // store adds m to the queue and returns its sequence, or its handle if it is delayed. If m is a duplicate, store adds
-// nothing.
+// nothing, and returns the sequence or the handle of the original.
 func (q *queue) store(m *Message) (seq uint64, handle string, duplicate bool) {
 	m.ID = textproto.TrimString(m.ID)
 	q.agent.update(func() {
-		if duplicate = q.duplicateLocked(m); duplicate {
+		if seq, handle = q.originalLocked(m); seq > 0 || handle != "" {
+			duplicate = true
 			return
 		}
 		if m.replaces && m.ID != "" {
@@ -262,14 +263,14 @@ func (q *queue) store(m *Message) (seq uint64, handle string, duplicate bool) {
 			handle = q.delayLocked(m)
 			return
 		}
-		if m.dedup != api.DedupNone {
-			q.ids[m.Key+"\x00"+m.ID] = true
-		}
 		if m.Weight == 0 {
 			m.Weight = 1
 		}
 		m.Queue, m.Seq, m.EnqueuedAt = q.name(), uint64(len(q.messages)+1), time.Now()
 		q.messages = append(q.messages, m)
+		if m.dedup != api.DedupNone {
+			q.ids[m.Key+"\x00"+m.ID] = m.Seq
+		}
 		seq = m.Seq
 	})
 	return seq, handle, duplicate

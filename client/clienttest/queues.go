@@ -19,7 +19,7 @@ type queue struct {
 
 	messages       []*Message
 	served         map[string]float64
-	ids            map[string]bool
+	ids            map[string]uint64 // the sequence of the latest job, by tenant and ID
 	delayed        []api.Delayed
 	delayedContent map[string]api.Content // the payloads of delayed jobs, by handle
 	endedDelayed   []api.Job              // the delayed jobs that were cancelled or replaced
@@ -31,7 +31,7 @@ func newQueue(a *Agent, declared string) *queue {
 	return &queue{
 		agent: a, declared: declared,
 		served:         map[string]float64{},
-		ids:            map[string]bool{},
+		ids:            map[string]uint64{},
 		delayedContent: map[string]api.Content{},
 		controls:       controls{pausedKeys: map[string]bool{}, pausedKinds: map[string]*api.Said{}, weight: map[string]float64{}, plan: map[string]string{}},
 	}

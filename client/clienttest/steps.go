@@ -158,8 +158,15 @@ func (m *Message) skipSleep(reason string) {
 	}
 }
 
-// showSteps adds the steps and the waits to a lookup. Only unfinished and dead jobs have any.
+// showSteps adds the steps and the waits to a lookup. Only unfinished and dead jobs have any. A job that is done has their log.
 func (m *Message) showSteps(job *api.Job, values bool) {
+	if m.outcome == api.JobDone && len(m.steps) > 0 {
+		job.StepLog = &api.StepLog{Earlier: max(len(m.steps)-api.MaxLoggedSteps, 0)}
+		for _, step := range m.steps[job.StepLog.Earlier:] {
+			logged := api.LoggedStep{Name: step.Name, At: step.At, Signal: step.Signal, TimedOut: step.Signal && string(step.Value) == timedOut}
+			job.StepLog.Steps = append(job.StepLog.Steps, logged)
+		}
+	}
 	if m.finished && m.outcome != api.JobDead {
 		return
 	}
