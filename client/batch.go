@@ -3,6 +3,7 @@ package client
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -12,6 +13,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"unicode/utf8"
 
 	"github.com/fairlead/fairlead/agent/api"
@@ -35,8 +37,7 @@ type BatchLine struct {
 func (c *Client) PublishBatch(ctx context.Context, queue string, lines io.Reader, each func(BatchLine) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	body := &batchBody{in: lines, line: 1}
-	res, err := c.stream(ctx, http.MethodPost, queuePath(queue)+"/batch", deliveryHeader(ctx), body)
+	res, body, err := c.openBatch(ctx, queue, lines)
 	if err != nil {
 		return body.annotateError(err)
 	}
@@ -66,6 +67,26 @@ func (c *Client) PublishBatch(ctx context.Context, queue string, lines io.Reader
 		return body.annotateError(c.protocolError("the answer ended early"))
 	}
 	return nil
+}
+
+// openBatch starts the request of a batch. The input cannot be read twice, so a running job repeats the request only if
+// none of it was read. Its batch therefore sends no line until the agent has begun to serve the request.
+func (c *Client) openBatch(ctx context.Context, queue string, lines io.Reader) (res *http.Response, body *batchBody, err error) {
+	header := deliveryHeader(ctx)
+	if header != nil {
+		header.Set("Expect", "100-continue")
+	}
+	var final error
+	err = c.outlast(ctx, true, func() error {
+		body = &batchBody{in: lines, line: 1}
+		res, err = c.stream(ctx, http.MethodPost, queuePath(queue)+"/batch", header, body) //nolint:bodyclose // the caller closes it
+		if err != nil && !body.withdraw() {
+			final = err
+			return nil
+		}
+		return err
+	})
+	return res, body, cmp.Or(final, err)
 }
 
 // writeBatchLine writes m as one line of a batch. The line's fields have the names and values of the headers of a publish.
@@ -112,6 +133,8 @@ func readBatchResult(line []byte) (api.BatchResult, error) {
 type batchBody struct {
 	in io.Reader
 
+	claimed atomic.Int32 // by whichever comes first: claimedByRead or claimedByWithdraw
+
 	mu       sync.Mutex
 	line     int   // the number of the current line, from 1
 	nonBlank bool  // the current line is not blank, so it will get a result
@@ -119,8 +142,20 @@ type batchBody struct {
 	err      error // the error of the last Read; io.EOF at the end
 }
 
+// The values of batchBody.claimed.
+const (
+	claimedByRead = 1 + iota
+	claimedByWithdraw
+)
+
+// withdraw reports whether the input is untouched. If so, it stays untouched, even if the failed request still reads.
+func (f *batchBody) withdraw() bool { return f.claimed.CompareAndSwap(0, claimedByWithdraw) }
+
 // Read reads from the input, and records each non-blank line as pending.
 func (f *batchBody) Read(p []byte) (int, error) {
+	if f.claimed.CompareAndSwap(0, claimedByRead); f.claimed.Load() != claimedByRead {
+		return 0, io.ErrClosedPipe
+	}
 	n, err := f.in.Read(p)
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -13,6 +13,7 @@ import (
 	"net/url"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
 )
@@ -25,6 +26,9 @@ const (
 	// maxPublishing limits a client's concurrent publishes. Further calls wait. Each publish needs a connection, and an
 	// agent accepts 1024 connections from all of its apps together.
 	maxPublishing = 256
+
+	// continueTimeout is how long a batch waits for the agent's "100 Continue" before it sends its lines anyway.
+	continueTimeout = 5 * time.Second
 
 	maxErrorBody = 64 << 10
 	maxLine      = 1 << 20
@@ -42,7 +46,8 @@ type Client struct {
 
 	publishing chan struct{} // a semaphore that limits concurrent publishes
 
-	waits waits
+	waits  waits
+	warned sync.Map // see warnOnce
 
 	mu        sync.Mutex
 	idleConns []*conn // the most recently used connection is last
@@ -63,10 +68,11 @@ func New(path string) *Client {
 		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 			return c.dial(ctx)
 		},
-		DisableCompression: true, // payloads are passed through as they are
-		IdleConnTimeout:    idleTimeout,
-		ReadBufferSize:     64 << 10,
-		WriteBufferSize:    16 << 10,
+		DisableCompression:    true, // payloads are passed through as they are
+		IdleConnTimeout:       idleTimeout,
+		ExpectContinueTimeout: continueTimeout,
+		ReadBufferSize:        64 << 10,
+		WriteBufferSize:       16 << 10,
 	}}
 	return c
 }
@@ -106,10 +112,30 @@ type request struct {
 	json   any // if set, encoded as JSON in place of body
 	header http.Header
 	hangUp context.Context // if set, its end asks the agent to respond at once
+
+	publishes  bool // the request counts towards maxPublishing
+	repeatable bool // a second request changes nothing more; implied by GET and PUT
 }
 
-// do sends r, and returns the response and its complete body. It converts a status of 400 or more to an *api.Error.
-func (c *Client) do(ctx context.Context, r request) (*http.Response, []byte, error) {
+// do is like doOnce, but in a running job it waits for an agent that is away.
+func (c *Client) do(ctx context.Context, r request) (res *http.Response, body []byte, err error) {
+	err = c.outlast(ctx, r.repeatable || r.method == http.MethodGet || r.method == http.MethodPut, func() error {
+		res, body, err = c.doOnce(ctx, r)
+		return err
+	})
+	return res, body, err
+}
+
+// doOnce sends r, and returns the response and its complete body. It converts a status of 400 or more to an *api.Error.
+func (c *Client) doOnce(ctx context.Context, r request) (*http.Response, []byte, error) {
+	if r.publishes {
+		select {
+		case c.publishing <- struct{}{}:
+			defer func() { <-c.publishing }()
+		case <-ctx.Done():
+			return nil, nil, c.transportError(ctx, ctx.Err())
+		}
+	}
 	if r.json != nil {
 		var err error
 		if r.body, err = json.Marshal(r.json); err != nil {

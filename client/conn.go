@@ -4,11 +4,13 @@ import (
 	"bufio"
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
 	"slices"
+	"syscall"
 	"time"
 )
 
@@ -143,6 +145,11 @@ func (k *conn) roundTrip(r *request) (*http.Response, []byte, error) {
 	// Read the response even if the write failed, because the agent can refuse a request before it has read all of it.
 	res, err := http.ReadResponse(k.in, nil)
 	if err != nil {
+		// A Unix socket is reset only if its peer closes it with unread data. The agent acts only on a whole request.
+		_, local := k.Conn.(*net.UnixConn)
+		if writeErr != nil || local && errors.Is(err, syscall.ECONNRESET) {
+			err = unreadError{err}
+		}
 		return nil, nil, err
 	}
 	body, err := k.readBody(res)

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"log/slog"
 	"reflect"
 	"slices"
 
@@ -138,7 +139,7 @@ func (d JobDefinition[In, Out]) draft(payload In, options Message) (Message, err
 	}
 	data, err := encodeTyped(payload, decodeRequired)
 	if err == nil {
-		err = lossCheck{}.find(reflect.ValueOf(&payload))
+		err = lossCheck{hidden: d.warnOfHiddenFields}.find(reflect.ValueOf(&payload))
 	}
 	if err != nil {
 		return Message{}, fmt.Errorf("%w: %w", ErrInvalidPayload, err)
@@ -147,13 +148,20 @@ func (d JobDefinition[In, Out]) draft(payload In, options Message) (Message, err
 	return options, nil
 }
 
+// warnOfHiddenFields logs, once, that a payload has a value of the type t, which JSON cannot see into.
+func (d JobDefinition[In, Out]) warnOfHiddenFields(t reflect.Type) {
+	if c, err := d.agent(); err == nil { // otherwise the publish fails
+		c.warnOnce(slog.Default(), t, hiddenFieldsWarning, "queue", d.queue, "kind", d.kind, "type", t.String())
+	}
+}
+
 // Handle returns a Handler that passes each payload to handle, and stores the result as the job's output. It rejects a
 // job whose payload is not valid, and treats a job of another kind as [Mux.Run] does. Pass the Handler to Work, or put
 // it into a Mux beside others. A valid output is stored even if JSON changes it, and the change is logged.
 func (d JobDefinition[In, Out]) Handle(handle func(ctx context.Context, m *Message, payload In) (Out, error)) Handler {
 	return Mux{d.kind: func(ctx context.Context, m *Message) error {
-		m.onFailure(d.retry.verdict(m))
-		payload, err := decodeRequired[In](m.Data)
+		m.followRetry(d.retry)
+		payload, err := decodePayload[In](m.Data)
 		if err != nil {
 			return rejectInvalid(fmt.Errorf("%w: %w", ErrInvalidPayload, err))
 		}
@@ -165,7 +173,7 @@ func (d JobDefinition[In, Out]) Handle(handle func(ctx context.Context, m *Messa
 		if err != nil {
 			return fmt.Errorf("%w: %w", ErrInvalidOutput, err)
 		}
-		if loss := (lossCheck{}).find(reflect.ValueOf(&output)); loss != nil { // the work is done, and must not be repeated
+		if loss := (lossCheck{hidden: m.warnOfHiddenFields}).find(reflect.ValueOf(&output)); loss != nil { // the work is done, and must not be repeated
 			m.logger().Warn("client: a job's output is stored, but does not read back as it was", "queue", m.Queue, "seq", m.Seq, "change", loss)
 		}
 		return m.SetOutput(json.RawMessage(data))

@@ -255,3 +255,43 @@ func TestADefinitionValidatesABatchAndASchedule(t *testing.T) {
 		t.Errorf("a schedule: %+v, %v", got, err)
 	}
 }
+
+func TestADefinitionWithoutAPayloadRunsAnEmptyOne(t *testing.T) {
+	empty := &client.Message{Kind: "ping"}
+	if err := pingJob.Handle(func(context.Context, *client.Message, struct{}) (*essay, error) { return nil, nil })(t.Context(), empty); err != nil {
+		t.Errorf("a job without a payload: %v", err)
+	}
+	if err := trimHandler(t.Context(), &client.Message{Kind: "trim"}); !errors.Is(err, client.ErrInvalidPayload) {
+		t.Errorf("a job that needs a payload: %v", err)
+	}
+}
+
+type cents struct{ n int }
+
+func TestAStepWarnsOnceOfAValueThatOnlyChanges(t *testing.T) {
+	const text = "Grüße aus Köln"
+	for _, row := range []struct {
+		value any
+		says  string
+	}{
+		{text[:3] + "...", "cut the string between characters"},
+		{[]string{"..." + text[3:] + "\n" + "€"[:2] + "\n"}, "cut the string between characters"},
+		{cents{4200}, "type=client_test.cents"},
+		{struct{ Price *cents }{&cents{4200}}, "export the fields"},
+		{struct{ Price cents }{}, ""},
+		{struct{}{}, ""},
+		{time.Now(), ""},
+	} {
+		agent := agentWithJob(t)
+		agent.Put(0, "acme", "x")
+		c, ctx := connect(t, agent)
+		var log strings.Builder
+		err := c.Work(ctx, "default", 1, func(ctx context.Context, m *client.Message) error {
+			_, err := client.Step(ctx, m, "s", func(context.Context) (any, error) { return row.value, nil })
+			return err
+		}, client.Limit(2), client.Logger(slog.New(slog.NewTextHandler(&log, nil))))
+		if err != nil || len(settled(agent, api.Ack)) != 2 || strings.Count(log.String(), "\n") != min(len(row.says), 1) || !strings.Contains(log.String(), row.says) {
+			t.Errorf("%#v: the worker returned %v, and logged %q", row.value, err, &log)
+		}
+	}
+}

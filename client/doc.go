@@ -81,8 +81,10 @@
 //     does not start until then, or until the lease expires.
 //   - If a worker dies, its jobs return to the queue at once. They belong to a session, which ends with its connection.
 //   - A Client is safe for concurrent use. The size of the responses that it reads is limited; see [MaxAnswer].
-//   - Except in Work, the client does not retry requests, so one call of Publish stores a job at most once. A request moves
-//     to another connection only if the first connection was closed before any byte was sent.
+//   - Except in Work and in its handlers, the client does not retry requests, so one call of Publish stores a job at most
+//     once. A request moves to another connection only if the first connection was closed before any byte was sent.
+//   - A call with a [Handler]'s context waits for an agent that restarts. It never sends a job without an ID again if the
+//     agent may have stored it.
 //
 // # Non-guarantees
 //

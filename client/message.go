@@ -45,20 +45,20 @@ type Message struct {
 	At       time.Time     // the job is not delivered before this time; an alternative to Delay
 	TTL      time.Duration // the job expires after this long, and is not started or retried again
 	Compress string        // "gzip" compresses this payload, regardless of the queue's setting
-	Timeout  time.Duration // the time limit of each attempt
+	Timeout  time.Duration // the time limit of each run
 
 	// The following fields are set for a Handler. Publish ignores them.
 
 	Queue      string
 	Seq        uint64    // the job's sequence number in the queue
-	Attempt    int       // 1 at the first delivery
+	Attempt    int       // 1 at the first delivery; a run after a snooze or a pause has the same number
 	EnqueuedAt time.Time // when the job was stored
 	Fence      uint64    // a single active consumer's fencing token; it only grows, so storage can refuse a former consumer
 	Token      string    // identifies this delivery
 
-	MaxAttempts int       // the number of the last allowed attempt; 0 means no limit
+	MaxAttempts int       // the number of the last attempt that the queue and the job's definition allow; 0 means no limit
 	Snoozes     int       // how often the job was snoozed
-	TimeoutAt   time.Time // when this attempt times out; zero without a time limit
+	TimeoutAt   time.Time // when this run times out; zero without a time limit
 	GiveWayAt   time.Time // from when the job may be asked to give up its slot; zero unless the queue sets steps.give_way
 
 	report *report  // the handler's progress, output and cost; created on first use outside Work

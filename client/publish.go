@@ -125,6 +125,11 @@ func (c *Client) PublishInOrder(ctx context.Context, queue string, jobs []Messag
 	return results, nil
 }
 
+// isDeduplicated reports whether the agent drops or replaces a second copy of m.
+func (m *Message) isDeduplicated() bool {
+	return strings.TrimSpace(m.ID) != "" && !strings.EqualFold(strings.TrimSpace(string(m.Dedup)), string(DedupNone))
+}
+
 // postMessage sends m to path in a POST request, and decodes the response into a T. It first waits if the client
 // already has maxPublishing such requests in flight.
 func postMessage[T any](ctx context.Context, c *Client, path string, m *Message) (none T, err error) {
@@ -132,14 +137,8 @@ func postMessage[T any](ctx context.Context, c *Client, path string, m *Message)
 	if err != nil {
 		return none, err
 	}
-	select {
-	case c.publishing <- struct{}{}:
-		defer func() { <-c.publishing }()
-	case <-ctx.Done():
-		return none, c.transportError(ctx, ctx.Err())
-	}
 	maps.Copy(header, deliveryHeader(ctx))
-	r := request{method: http.MethodPost, path: path, body: m.Data, header: header}
+	r := request{method: http.MethodPost, path: path, body: m.Data, header: header, publishes: true, repeatable: m.isDeduplicated()}
 	out, err := call[T](ctx, c, r)
 	if refusesDelivery(err) {
 		r.header.Del(api.HeaderDelivery)

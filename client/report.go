@@ -38,6 +38,8 @@ type report struct {
 	warned map[string]bool // the kinds of invalid value already logged, to log each once
 
 	onFailure error // the Reject or RetryAfter that a job definition makes of a failure, or nil
+	// maxAttempts is 0 unless a job definition has lowered Message.MaxAttempts to it. queueAttempts is then the earlier value.
+	maxAttempts, queueAttempts int
 }
 
 // SetProgress reports the job's progress. v can be any value that encodes to at most 1 KiB of JSON. Lookups of the job
@@ -142,6 +144,17 @@ func (m *Message) logger() *slog.Logger {
 		return slog.Default()
 	}
 	return r.worker.log
+}
+
+// warnOnce logs a warning as [Client.warnOnce] does. A Message that was created outside Work logs it every time.
+func (m *Message) warnOnce(subject any, text string, facts ...any) {
+	r := m.lockReport()
+	r.mu.Unlock()
+	if r.worker == nil {
+		slog.Warn(text, facts...)
+		return
+	}
+	r.worker.client.warnOnce(r.worker.log, subject, text, facts...)
 }
 
 // lockReport returns the message's report with its mutex held, and creates the report if necessary. The caller must

@@ -12,6 +12,16 @@ import (
 	"github.com/fairlead/fairlead/internal/horizon"
 )
 
+// Middleware tells a handler's decision from a failure with [errors.Is] and these errors. To make such a decision, a
+// handler returns the result of [Reject] or [Snooze], and not the error itself.
+var (
+	// ErrRejected matches the errors of [Reject], and those of a payload, a signal or a step that the client rejects.
+	ErrRejected = errors.New("client: the job was rejected")
+
+	// ErrSnoozed matches the errors of [Snooze], [SnoozeKey] and [SnoozeQueue], and a pause as middleware sees it.
+	ErrSnoozed = errors.New("client: the job was snoozed")
+)
+
 // Reject returns a handler error that sends the job to the dead letters at once, with err as the reason. Use it when a
 // retry cannot succeed. The returned error may be wrapped, and err may be nil.
 func Reject(err error) error { return &resultError{err: err, result: api.Reject} }
@@ -65,6 +75,11 @@ type resultError struct {
 }
 
 func (v *resultError) Unwrap() error { return v.err }
+
+// Is matches ErrRejected or ErrSnoozed, by the result.
+func (v *resultError) Is(target error) bool {
+	return v.result == api.Reject && target == ErrRejected || v.result == api.Snooze && target == ErrSnoozed
+}
 
 func (v *resultError) Error() string {
 	switch {

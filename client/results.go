@@ -42,10 +42,9 @@ func (w *worker) finishJob(j *job) {
 		delete(w.held, j.Token)
 		return
 	case j.result.Result == api.Snooze:
-		w.log.Info("client: a message was snoozed", "queue", j.Queue, "seq", j.Seq, "key", j.Key, "delay", j.result.Delay, "reason", j.result.Reason)
+		w.log.Info("client: a message was snoozed", j.facts("delay", j.result.Delay, "reason", j.result.Reason)...)
 	default:
-		w.log.Warn("client: a message failed", "queue", j.Queue, "seq", j.Seq, "attempt", j.Attempt, "max_attempts", j.MaxAttempts,
-			"result", j.result.Result, "error", j.result.Reason)
+		w.logFailure(j)
 	}
 	w.queueResult(j)
 }
@@ -136,7 +135,7 @@ func (w *worker) handleSettleResults(jobs []*job, answers []api.SettleResult) {
 			if j.revoked != "" {
 				break // the revocation was already logged
 			}
-			w.log.Warn("client: a result came too late, so the job may be delivered again", "queue", j.Queue, "seq", j.Seq, "result", j.result.Result, "status", s)
+			w.log.Warn("client: a result came too late, so the job may be delivered again", j.facts("result", j.result.Result, "status", s)...)
 		}
 		delete(w.held, j.Token)
 	}

@@ -3,6 +3,7 @@ package client_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"strings"
 	"testing"
@@ -32,13 +33,13 @@ func TestADefinitionRetriesItsJobs(t *testing.T) {
 		handle        handler
 		want          string
 	}{
-		"an error":               {four, 5, fails, "nack 1s, nack 1m0s, nack 1m0s, reject"},
-		"a panic":                {two, 5, panics, "nack 1s, reject"},
-		"a step's failure":       {two, 5, swallows, "nack 1s, reject"},
-		"no backoff":             {client.Retry{MaxAttempts: 2}, 5, fails, "nack, reject"},
+		"an error":               {four, 5, fails, "nack 1s, nack 1m0s, nack 1m0s, reject error"},
+		"a panic":                {two, 5, panics, "nack 1s, reject error"},
+		"a step's failure":       {two, 5, swallows, "nack 1s, reject error"},
+		"no backoff":             {client.Retry{MaxAttempts: 2}, 5, fails, "nack, reject error"},
 		"no limit":               {client.Retry{Backoff: four.Backoff}, 2, fails, "nack 1s, nack"},
 		"the queue's limit":      {four, 2, fails, "nack 1s, nack"},
-		"the handler's delays":   {two, 5, returns(snooze, later, snooze, later), "snooze 3ns, nack 2ns, snooze 3ns, reject"},
+		"the handler's delays":   {two, 5, returns(snooze, later, snooze, later), "snooze 3ns, nack 2ns, snooze 3ns, reject error"},
 		"the handler's reject":   {two, 5, returns(client.Reject(errors.New("broken"))), "reject"},
 		"a success at the limit": {two, 5, returns(later, nil), "nack 2ns, ack"},
 	} {
@@ -54,13 +55,55 @@ func TestADefinitionRetriesItsJobs(t *testing.T) {
 			}
 			var runs []string
 			for _, s := range agent.Settled() {
-				runs = append(runs, strings.TrimSpace(string(s.Result)+" "+s.Delay))
+				runs = append(runs, strings.TrimSpace(string(s.Result)+" "+s.Delay+string(s.Cause)))
 				if s.Result != "ack" && !strings.Contains(s.Reason, "broken") {
 					t.Errorf("the reason is %q", s.Reason)
 				}
 			}
 			if got := strings.Join(runs, ", "); got != c.want {
 				t.Errorf("got %s, want %s", got, c.want)
+			}
+		})
+	}
+}
+
+func TestAHandlerSeesItsDefinitionsLimit(t *testing.T) {
+	for name, c := range map[string]struct {
+		definition, queue int
+		want              string
+		warnings          int
+	}{
+		"below the queue's":     {3, 12, "1 of 3, 2 of 3, 3 of 3", 0},
+		"in an unlimited queue": {2, 0, "1 of 2, 2 of 2", 0},
+		"the queue's":           {2, 2, "1 of 2, 2 of 2", 0},
+		"none":                  {0, 2, "1 of 2, 2 of 2", 0},
+		"above the queue's":     {25, 2, "1 of 2, 2 of 2", 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			agent := agentWithJob(t)
+			agent.MaxAttempts = c.queue
+			app, ctx := connect(t, agent)
+			var runs []string
+			var log strings.Builder
+			job := client.DefineJob[int, int]("default", "k").WithRetry(client.Retry{MaxAttempts: c.definition}).WithClient(app)
+			handler := job.Handle(func(_ context.Context, m *client.Message, _ int) (int, error) {
+				runs = append(runs, fmt.Sprint(m.Attempt, " of ", m.MaxAttempts))
+				return 0, errors.New("broken")
+			})
+			twice := func(ctx context.Context, m *client.Message) error {
+				m.Kind, m.Data = "k", []byte("0")
+				_ = handler(ctx, m)
+				runs = runs[:len(runs)-1]
+				return handler(ctx, m)
+			}
+			if err := app.Work(ctx, "default", 1, twice, client.UntilEmpty(), client.Logger(slog.New(slog.NewTextHandler(&log, nil)))); err != nil {
+				t.Fatal(err)
+			}
+			if got := strings.Join(runs, ", "); got != c.want {
+				t.Errorf("got %s, want %s", got, c.want)
+			}
+			if !strings.Contains(log.String(), fmt.Sprintf("attempt=%d max_attempts=%[1]d ", len(runs))) || strings.Count(log.String(), "more attempts than its queue") != c.warnings {
+				t.Errorf("the log is %s", &log)
 			}
 		})
 	}

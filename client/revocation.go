@@ -38,7 +38,7 @@ func (w *worker) revoke(token, reason string) {
 		reason = api.RevokedTimeout
 	}
 	j.revoked = reason
-	w.log.Warn("client: a message was revoked", "queue", j.Queue, "seq", j.Seq, "reason", reason)
+	w.log.Warn("client: a message was revoked", j.facts("attempt", j.Attempt, "reason", reason)...)
 	if reason != api.RevokedTimeout {
 		j.cancel(fmt.Errorf("%w: %s", ErrRevoked, reason))
 		if w.toldToStop {
@@ -95,7 +95,7 @@ func (w *worker) abandon(j *job) {
 		return
 	}
 	w.abandoned[j] = true
-	facts := []any{"queue", j.Queue, "seq", j.Seq, "key", j.Key, "reason", j.revoked, "stack", w.stacks.find(j)}
+	facts := j.facts("reason", j.revoked, "stack", w.stacks.find(j))
 	if !j.timedOut {
 		w.log.Error("client: a handler ignores its revocation and is abandoned, because the worker is stopping", facts...)
 		return
@@ -114,16 +114,20 @@ func (w *worker) abandon(j *job) {
 	w.err = fmt.Errorf("%w: %s", ErrAbandoned, strings.Join(names, ", "))
 }
 
-// handleSessionEnd starts a timer when the session is lost. If no new session is open after one lease period, and at
-// least minOutage, the timer revokes all running jobs. The worker must do this itself, because no agent is there to
-// send the revocations.
+// longestOutage returns how long a running job survives without an agent: one lease period, and at least minOutage.
+func (w *worker) longestOutage() time.Duration {
+	return max(extensionsPerLease*w.extendPeriod, minOutage)
+}
+
+// handleSessionEnd starts a timer when the session is lost. If no new session is open after longestOutage, the timer
+// revokes all running jobs. The worker must do this itself, because no agent is there to send the revocations.
 func (w *worker) handleSessionEnd() {
 	w.session, w.runningInSession = nil, 0
 	if w.running == 0 {
 		return
 	}
 	last := w.sessions
-	w.after(max(extensionsPerLease*w.extendPeriod, minOutage), func() {
+	w.after(w.longestOutage(), func() {
 		if w.sessions != last {
 			return
 		}

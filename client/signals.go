@@ -81,7 +81,8 @@ func (c *Client) Signal(ctx context.Context, queue string, to JobRef, name strin
 	if to.Key != nil {
 		query.Set("key", *to.Key)
 	}
-	return call[api.Signalled](ctx, c, request{method: http.MethodPost, path: queuePath(queue) + "/signals/" + url.PathEscape(name) + "?" + query.Encode(), body: body})
+	path := queuePath(queue) + "/signals/" + url.PathEscape(name) + "?" + query.Encode()
+	return call[api.Signalled](ctx, c, request{method: http.MethodPost, path: path, body: body, repeatable: true})
 }
 
 // Signal calls [Client.Signal] on the agent at FAIRLEAD_SOCKET, or at DefaultSocket.

@@ -66,7 +66,7 @@ func (a *stepAgent) ask(path string, answer any) error {
 
 // askGiveWay asks once whether the job should give way. A failure means no.
 func (a *stepAgent) askGiveWay(ctx context.Context) bool {
-	ctx, cancel := context.WithTimeout(ctx, giveWayTimeout)
+	ctx, cancel := context.WithTimeout(WithDelivery(ctx, ""), giveWayTimeout) // without a delivery, it waits for no agent
 	defer cancel()
 	answer, err := call[api.GiveWay](ctx, a.client, request{method: http.MethodPost, path: a.path("/give-way")})
 	return err == nil && answer.GiveWay
@@ -76,22 +76,12 @@ func (a *stepAgent) askGiveWay(ctx context.Context) bool {
 // first stored value wins.
 func (a *stepAgent) send(r request) (*http.Response, []byte, error) {
 	for pause := minBackoff; ; pause = nextBackoff(pause) {
-		res, body, err := a.client.do(a.held, r)
+		res, body, err := a.client.doOnce(a.held, r)
 		if !isOutage(err) {
 			return res, body, err
 		}
 		sleep(a.held, jitter(pause))
 	}
-}
-
-// isOutage reports whether err means that the agent did not respond, responded with 503 or 504, or could not check the
-// delivery.
-func isOutage(err error) bool {
-	if refusal, ok := errors.AsType[*api.Error](err); ok {
-		status := refusal.Code.HTTPStatus()
-		return status == http.StatusServiceUnavailable || status == http.StatusGatewayTimeout || refusal.Code == api.Code(api.StatusUnavailable)
-	}
-	return IsRetryable(err)
 }
 
 // stepError converts the error of a request for the step name to the handler's result.

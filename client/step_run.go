@@ -128,7 +128,7 @@ func (r *stepRun) earlier(id stepName) (json.RawMessage, error) {
 
 // valueOf returns the stored JSON of a step. If the job has no such step, it first stores what compute returns.
 // The cost is read after that call, and is nil for a step without one.
-func (r *stepRun) valueOf(name string, cost *int64, compute func() (any, error)) (json.RawMessage, error) {
+func (r *stepRun) valueOf(name string, cost *int64, check lossCheck, compute func() (any, error)) (json.RawMessage, error) {
 	stored, err := r.earlier(stepName{name: name})
 	if err != nil {
 		return nil, r.abort(stepError(name, err))
@@ -140,7 +140,7 @@ func (r *stepRun) valueOf(name string, cost *int64, compute func() (any, error))
 	if err != nil {
 		return nil, err
 	}
-	text, err := encodeStep(name, value)
+	text, err := encodeStep(name, value, check)
 	if err != nil {
 		return nil, r.abort(err)
 	}

@@ -23,7 +23,7 @@ func (r *stepRun) sleep(ctx context.Context, name string, wakeAt time.Time) erro
 		return err
 	}
 	defer r.end()
-	stored, err := r.valueOf(name, nil, func() (any, error) {
+	stored, err := r.valueOf(name, nil, lossCheck{}, func() (any, error) {
 		switch left := time.Until(wakeAt); {
 		case left > horizon.Max:
 			r.mu.Lock()

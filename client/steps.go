@@ -31,8 +31,9 @@ var ErrPaused = errors.New("the job paused")
 // The attempt fails, whatever the handler returns, if a name is used twice in one run, if f calls Step or Sleep, or if
 // the value cannot be encoded, stored or decoded. The job is rejected if it exceeds [api.MaxSteps], [api.MaxStepName],
 // [api.MaxStepValue] or the queue's steps.max_bytes. It is also rejected if JSON would round an integer inside an
-// interface, or change a string that is not UTF-8. While the agent or NATS is unavailable, Step keeps trying until the
-// job is revoked, even if ctx ends.
+// interface, or change a string of binary data. Text with a cut character, or a struct without exported fields, is
+// stored as JSON changes it, with a warning. While the agent or NATS is unavailable, Step keeps trying until the job is
+// revoked, even if ctx ends.
 //
 // For a Message that was created outside Work, as in a test, Step calls f and stores nothing.
 func Step[T any](ctx context.Context, m *Message, name string, f func(context.Context) (T, error)) (T, error) {
@@ -68,7 +69,7 @@ func step[T any](ctx context.Context, m *Message, name string, cost *StepCost[T]
 	}
 	defer run.end()
 	var invalidCost error
-	stored, err := run.valueOf(name, amount, func() (any, error) {
+	stored, err := run.valueOf(name, amount, m.stepLossCheck(name), func() (any, error) {
 		return run.execute(ctx, name, amount, func(ctx context.Context) (any, error) {
 			result, err := f(ctx)
 			if err == nil && cost != nil && cost.Used != nil {
@@ -90,6 +91,14 @@ func step[T any](ctx context.Context, m *Message, name string, cost *StepCost[T]
 		return zero, run.abort(fmt.Errorf("client: the stored value of step %q does not fit the type %T: %w", name, value, err))
 	}
 	return value, nil
+}
+
+// stepLossCheck returns the check for the value of a step. It only warns of a change that leaves the value usable, because
+// the step's work is done.
+func (m *Message) stepLossCheck(name string) lossCheck {
+	return lossCheck{hidden: m.warnOfHiddenFields, cut: func(change error) {
+		m.warnOnce([2]string{m.Queue, m.Kind}, "client: a step's value is stored, but does not read back as it was", "queue", m.Queue, "kind", m.Kind, "step", name, "change", change)
+	}}
 }
 
 func checkStepCost(name string, cost int64) error {
@@ -130,14 +139,14 @@ func ShouldGiveWay(ctx context.Context, m *Message) bool {
 // encodeStep returns the value of a step as JSON. It rejects a value that is too large, because the agent may close
 // the connection before such a request is complete. It also rejects a value that JSON would change, because the handler
 // must not go on with it, and a retry would only repeat the step's work.
-func encodeStep(name string, value any) ([]byte, error) {
+func encodeStep(name string, value any, check lossCheck) ([]byte, error) {
 	var buffer bytes.Buffer
 	encoder := json.NewEncoder(&buffer)
 	encoder.SetEscapeHTML(false) // the escapes would count towards the limits
 	if err := encoder.Encode(value); err != nil {
 		return nil, fmt.Errorf("client: the value of step %q cannot be encoded as JSON: %w", name, err)
 	}
-	if loss := (lossCheck{}).find(reflect.ValueOf(value)); loss != nil {
+	if loss := check.find(reflect.ValueOf(value)); loss != nil {
 		return nil, Reject(fmt.Errorf("client: the value of step %q does not read back as it was: %w", name, loss))
 	}
 	text := bytes.TrimSpace(buffer.Bytes())

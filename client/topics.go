@@ -51,7 +51,11 @@ type Subscription struct {
 // lasts until it is closed, ctx ends or the agent goes away. [Subscription.Next] then returns an error.
 func (c *Client) Subscribe(ctx context.Context, topic string) (*Subscription, error) {
 	ctx, cancel := context.WithCancel(ctx)
-	res, err := c.stream(ctx, http.MethodGet, topicPath(topic), nil, nil)
+	var res *http.Response
+	err := c.outlast(ctx, true, func() (err error) {
+		res, err = c.stream(ctx, http.MethodGet, topicPath(topic), nil, nil) //nolint:bodyclose // the subscription closes it
+		return err
+	})
 	if err != nil {
 		cancel()
 		return nil, err

@@ -39,6 +39,15 @@ func decodeRequired[T any](data []byte) (value T, err error) {
 	return value, err
 }
 
+// decodePayload is like decodeRequired, but a T that holds nothing, or anything, also takes an empty payload. A schedule
+// without data publishes one.
+func decodePayload[T any](data []byte) (T, error) {
+	if t := reflect.TypeFor[T](); len(data) == 0 && (t.Size() == 0 || t.Kind() == reflect.Interface) {
+		data = []byte("null")
+	}
+	return decodeRequired[T](data)
+}
+
 // decodeOptional is like decodeRequired, but allows a nil pointer.
 func decodeOptional[T any](data []byte) (none T, err error) {
 	if isNull(data) && reflect.TypeFor[T]().Kind() == reflect.Pointer {

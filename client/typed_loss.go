@@ -9,8 +9,10 @@ import (
 	"iter"
 	"math/big"
 	"reflect"
+	"slices"
 	"strconv"
 	"strings"
+	"unicode"
 	"unicode/utf8"
 )
 
@@ -18,8 +20,11 @@ import (
 const maxLossDepth = 100
 
 // lossCheck finds what encoding/json changes without an error: an integer that is rounded because it is decoded into an
-// interface, and text that is not UTF-8.
+// interface, text that is not UTF-8, and a struct without exported fields.
 type lossCheck struct {
+	hidden func(reflect.Type) // if set, is told of a struct whose fields are all lost; that is no error
+	cut    func(error)        // if set, is told of text with cut characters, which is then no error
+
 	untyped bool     // the value is inside an interface
 	path    []string // the fields that lead to the value
 }
@@ -32,10 +37,14 @@ func (c lossCheck) find(v reflect.Value) error {
 	case v.Kind() == reflect.Pointer || v.Kind() == reflect.Interface:
 		c.untyped = c.untyped || v.Kind() == reflect.Interface
 		return c.find(v.Elem())
+	case v.Kind() == reflect.String && c.cut != nil && !isText(v.String()) && isCutText(v.String()):
+		c.cut(c.refuse("a character is cut apart, and arrives as U+FFFD: cut the string between characters"))
 	case v.Kind() == reflect.String && !isText(v.String()):
 		return c.refuse("the string is not valid UTF-8, and arrives changed: use []byte")
 	case c.untyped && isRoundedAsFloat(v):
 		return c.refuse("the number arrives rounded to a float64: declare its type instead of any")
+	case v.Kind() == reflect.Struct && c.hidden != nil && hasOnlyHiddenFields(v.Type()) && !v.IsZero():
+		c.hidden(v.Type())
 	}
 	parent := len(c.path)
 	for name, member := range encodedMembers(v) {
@@ -69,6 +78,32 @@ func isText(s string) bool {
 		}
 	}
 	return true
+}
+
+// isCutText reports whether s may be text that was cut inside characters, as by s[:100] + "...". Binary data soon has a
+// control character, or a byte that UTF-8 never uses.
+func isCutText(s string) bool {
+	const escape = 0x1b
+	return !slices.ContainsFunc([]byte(s), func(b byte) bool {
+		return b < ' ' && b != escape && !unicode.IsSpace(rune(b)) || b == 0xc0 || b == 0xc1 || b > 0xf4
+	})
+}
+
+// hasOnlyHiddenFields reports whether JSON writes the struct type t as {}, because it has no exported or embedded field.
+func hasOnlyHiddenFields(t reflect.Type) bool {
+	for i := range t.NumField() {
+		if field := t.Field(i); field.IsExported() || field.Anonymous {
+			return false
+		}
+	}
+	return true
+}
+
+const hiddenFieldsWarning = "client: a struct without exported fields loses its value in JSON; export the fields, or give the type the methods MarshalJSON and UnmarshalJSON"
+
+// warnOfHiddenFields logs, once, that a step's value or an output has a value of the type t, which JSON cannot see into.
+func (m *Message) warnOfHiddenFields(t reflect.Type) {
+	m.warnOnce(t, hiddenFieldsWarning, "queue", m.Queue, "kind", m.Kind, "type", t.String())
 }
 
 func isRoundedAsFloat(v reflect.Value) bool {

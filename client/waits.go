@@ -38,11 +38,20 @@ type waitStream struct {
 
 // await looks up a job, and waits up to wait for it to end. The first maxDedicatedWaits concurrent callers use their
 // own connections. Further callers share the queue's stream, so that thousands of them can wait at once.
-func (c *Client) await(ctx context.Context, queue string, ref JobRef, wait time.Duration) (*api.Job, error) {
+func (c *Client) await(ctx context.Context, queue string, ref JobRef, wait time.Duration) (job *api.Job, err error) {
 	if c.waits.acquireDedicated() {
 		defer c.waits.releaseDedicated()
 		return c.lookUp(ctx, queue, ref, wait)
 	}
+	err = c.outlast(ctx, true, func() error {
+		job, err = c.awaitShared(ctx, queue, ref, wait)
+		return err
+	})
+	return job, err
+}
+
+// awaitShared is like await, but always uses the queue's stream.
+func (c *Client) awaitShared(ctx context.Context, queue string, ref JobRef, wait time.Duration) (*api.Job, error) {
 	s, number, answer := c.joinWaitStream(queue, api.JobWait{Seq: ref.Seq, ID: ref.ID, Key: ref.Key, Wait: wait.String()})
 	defer c.waits.leave(queue, s, number)
 	select {

@@ -33,10 +33,15 @@ var (
 //
 // ctx has the values of Work's context, but is not cancelled with it. While the handler runs, ctx is cancelled only if
 // the job is revoked, and its cause then matches ErrRevoked. It is also cancelled after the handler has returned.
+//
+// A call of any [Client] with ctx waits for an agent that restarts, or that responds with 503. It is repeated only if it
+// had no effect, or is safe to repeat. The wait ends with ctx or with the job, and lasts no longer than the job's lease
+// or 30 seconds, whichever is more. A call does not wait for a full store, nor for another socket while the worker's own
+// agent answers.
 type Handler func(ctx context.Context, m *Message) error
 
 // Middleware wraps a Handler to run code around each job. It may change the job's context, and inspect or replace the
-// handler's result.
+// handler's result. [ErrSnoozed] and [ErrRejected] tell the handler's decisions from its failures.
 type Middleware func(next Handler) Handler
 
 // An Option configures Work.
@@ -60,14 +65,17 @@ func Lease(d time.Duration) Option { return func(w *worker) { w.lease = d } }
 // Once Work's context has ended, the handler of any revoked job gets the same time to return.
 func AbandonAfter(d time.Duration) Option { return func(w *worker) { w.abandonAfter = d } }
 
-// Logger sets the logger for failed jobs and connection problems. The default is slog.Default().
+// Logger sets the logger for failed jobs and connection problems. The default is slog.Default(). Each failed attempt
+// has one record, with the attributes queue, seq, kind, key and id, and with error or, if the job was revoked, reason.
+// Jobs that the agent puts off during a queue's unknown_kind_grace have one record a minute for each kind.
 func Logger(l *slog.Logger) Option { return func(w *worker) { w.log = l } }
 
 // Limit makes Work return after it has run n jobs. By default there is no limit.
 func Limit(n int) Option { return func(w *worker) { w.remaining = n } }
 
-// UntilEmpty makes Work return when no job is waiting and no handler is running. Work does not wait for jobs that are
-// not due yet.
+// UntilEmpty makes Work return when no job is waiting and no handler is running. Work waits for the jobs that a rate or
+// a budget holds back, and for delayed jobs that are due. It does not wait for jobs that are paused or not due yet, nor
+// for those that wait for another worker's job.
 func UntilEmpty() Option { return func(w *worker) { w.untilEmpty = true } }
 
 // Work pulls jobs from a capsule and calls handler for each, at most concurrency at a time. When ctx ends, it stops

@@ -55,8 +55,11 @@ type job struct {
 	timeoutTimer *time.Timer // enforces the time limit, or abandons the handler; nil if neither is due
 	report       report
 	steps        stepRun
+	named        delivery       // what the handler's context says of the job
 	result       api.Settlement // written by the handler's goroutine before it sends the job to returned
 	paused       bool           // a step or a sleep has paused the job; written with result
+	panicked     bool           // the handler has panicked; written with result
+	putOff       bool           // the failure uses no attempt, because of the queue's unknown_kind_grace; written with result
 	backoff      time.Duration  // the delay before the result is sent again
 	sendAlone    bool           // the agent refused a batch with this result, so it is sent alone
 
@@ -110,6 +113,9 @@ type worker struct {
 	warnedOfRefusal  bool          // a refusal of newer settlement fields was logged
 	abandoned        map[*job]bool // abandoned handlers, which still count in running
 	stacks           stackDump
+	summaries        map[putOffKind]*summary
+	graces           graces // the handlers' goroutines use it too
+	empty            emptiness
 	earlyRevocations map[string]string // reasons by token, for jobs whose pull response may still arrive
 	stopping         bool
 	toldToStop       bool // stopCtx has ended, so revoked handlers are abandoned
@@ -119,7 +125,8 @@ type worker struct {
 func newWorker(ctx context.Context, c *Client, capsule string, concurrency int, handler Handler) *worker {
 	return &worker{
 		client: c, capsule: capsule, concurrency: concurrency, handler: handler, remaining: math.MaxInt, log: slog.Default(),
-		handlerCtx: context.WithoutCancel(ctx), abandonAfter: defaultAbandonAfter, abandoned: map[*job]bool{}, earlyRevocations: map[string]string{},
+		handlerCtx: context.WithoutCancel(WithDelivery(ctx, "")), abandonAfter: defaultAbandonAfter, abandoned: map[*job]bool{}, earlyRevocations: map[string]string{},
+		summaries:  map[putOffKind]*summary{},
 		maxPerPull: min(max((concurrency-1)/pullShares+1, minPull), maxPull),
 		inbox:      make(chan func()), returned: make(chan *job, min(concurrency, maxPull)), done: make(chan struct{}), held: map[string]*job{},
 	}
@@ -152,6 +159,7 @@ func (w *worker) run(ctx context.Context) error {
 	defer abandonPull()
 	defer close(w.done)
 	defer stop()
+	defer w.endSummaries()
 	w.calls.Go(func() { w.keepSession(requests) })
 
 	var giveUp <-chan time.Time
@@ -211,7 +219,7 @@ func (w *worker) step(pulls, ctx context.Context, now time.Time) time.Duration {
 	if w.running == 0 {
 		lingerUntil = now
 	}
-	for !w.stopping && w.session != nil && due(w.pullAt) {
+	for !w.stopping && w.session != nil && !w.empty.checking && due(w.pullAt) {
 		free := min(w.concurrency-w.running, w.remaining) - w.requested
 		another := free >= max(w.maxPerPull, minPull) && w.pullsInFlight < maxPulls && !w.untilEmpty
 		if free == 0 || !another && (w.pullsInFlight > 0 || !due(lingerUntil)) {
@@ -238,6 +246,8 @@ func (w *worker) pull(ctx context.Context, n int) {
 	r := PullRequest{Capsule: w.capsule, Max: n, Lease: w.lease, Session: session.ID, Slots: min(slots, api.MaxSlots), Settle: settlementsOf(jobs)}
 	idle := w.untilEmpty && len(w.held) == len(w.abandoned) // no held job can return to the queue, and no other pull is in flight
 	switch {
+	case idle && w.empty.awaiting:
+		r.Wait = briefPullWait
 	case idle: // without a wait, the agent responds only once it knows whether jobs are waiting
 	case w.untilEmpty:
 		r.Wait = idleWait
@@ -258,13 +268,15 @@ func (w *worker) pull(ctx context.Context, n int) {
 				w.startHandlers(got.Deliveries, session)
 				switch {
 				case !idle || len(got.Deliveries) > 0:
+					w.empty = emptiness{}
 				case got.Draining:
-					w.pullAt = time.Now().Add(idleWait)
+					w.pullAt, w.empty = time.Now().Add(idleWait), emptiness{}
 				default:
-					w.remaining = 0
+					w.handleEmptyPull()
 				}
 				return
 			}
+			w.empty = emptiness{}
 			if w.pullCtx.Err() != nil { // the agent refuses a pull after a hang-up, whatever results it carries
 				w.retryResults(jobs)
 				return
@@ -323,6 +335,7 @@ func (w *worker) startHandlers(ds []api.Delivery, session *Session) {
 		ctx, cancel := context.WithCancelCause(w.handlerCtx)
 		j := &job{Delivery: &ds[i], ctx: ctx, cancel: cancel, running: true, session: session, extendedAt: now}
 		j.report.worker = w
+		j.named = delivery{token: j.Token, client: w.client, held: ctx, patience: w.longestOutage()}
 		w.watchTimeout(j)
 		w.held[j.Token] = j
 		w.running++
@@ -362,14 +375,18 @@ var errExited = errors.New("the handler ended its goroutine")
 func (w *worker) handle(j *job) {
 	err := errExited
 	defer func() {
-		if p := recover(); p != nil {
+		p := recover()
+		if j.panicked = p != nil; j.panicked {
 			err = panicError(p)
-			w.log.Error("client: a handler panicked", "queue", j.Queue, "seq", j.Seq, "panic", p, "stack", string(debug.Stack()))
 		}
 		j.paused, err = j.steps.result(err, true)
 		j.result = settlementOf(j.Token, err)
 		j.steps.markPause(&j.result, j.paused)
 		j.report.addTo(&j.result)
+		if j.panicked {
+			w.log.Error("client: a handler panicked", append(j.failureFacts(), "panic", p, "stack", string(debug.Stack()))...)
+		}
+		j.putOff = w.graces.cover(w.client, j)
 		select {
 		case w.returned <- j:
 		case <-w.done: // the worker has abandoned this handler and returned
@@ -380,7 +397,7 @@ func (w *worker) handle(j *job) {
 	j.steps.agent = stepAgent{client: w.client, token: j.Token, held: j.ctx}
 	j.steps.stopping, j.steps.askAt, j.steps.timeoutAt = w.stopCtx, j.GiveWayAt, j.TimeoutAt
 	m.report, m.steps = &j.report, &j.steps
-	err = w.handler(WithDelivery(j.ctx, j.Token), m)
+	err = w.handler(context.WithValue(j.ctx, deliveryKey{}, &j.named), m)
 	runtime.KeepAlive(j) // a stack trace shows only live arguments reliably; see stackDump.find
 }
 
