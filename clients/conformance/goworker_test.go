@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"os/signal"
 	"runtime"
@@ -68,6 +69,9 @@ func goworker(args []string) error {
 		}
 		counted = mux.Run
 	}
+	if os.Getenv(hookVariable) != "" {
+		slog.SetDefault(slog.New(failureHook{slog.NewTextHandler(os.Stderr, nil)}))
+	}
 	var workers errgroup.Group
 	for capsule := range strings.SplitSeq(args[1], "+") {
 		workers.Go(func() error {
@@ -106,6 +110,8 @@ type order struct {
 	Remember  bool
 	Around    bool
 	Steps     []stepOrder
+	Typed     string
+	callOrder
 }
 
 func orderOf(m *client.Message) (o order) {
@@ -180,6 +186,12 @@ func handle(ctx context.Context, m *client.Message) error {
 		return err
 	}
 	if err := runSteps(ctx, m, job.Steps); err != nil {
+		return err
+	}
+	if job.Typed != "" {
+		return runTyped(ctx, m, job.Typed)
+	}
+	if err := job.makeCalls(ctx, m); err != nil {
 		return err
 	}
 	if job.FollowUp > 0 {

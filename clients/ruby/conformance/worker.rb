@@ -104,7 +104,46 @@ def follow_up(queue, bytes)
   Fairlead.emit("followed", data)
 end
 
+CHILD = { quiet: true }.freeze
+CALLS = {
+  "publish" => ->(client, message) { client.publish(message.queue, CHILD, kind: "publish", delay: "1h") },
+  "named" => ->(client, message) { client.publish(message.queue, CHILD, kind: "named", id: "named", delay: "1h") },
+  "batch" => lambda do |client, message|
+    client.publish_batch(message.queue, [{ data: CHILD, kind: "batch", delay: "1h" }] * 2).each { |result| raise result.error if result.error }
+  end,
+  "emit" => ->(client, _) { client.emit("followed", CHILD) },
+  "signal" => ->(client, message) { client.signal(message.queue, "go", seq: message.seq) },
+  "job" => ->(client, message) { client.job(message.queue, message.seq) },
+  "jobs" => ->(client, message) { client.jobs(message.queue, kind: "ended").to_a },
+  "wait" => ->(client, message) { client.wait(message.queue, id: "ended") },
+  "cancel" => ->(client, message) { client.cancel(message.queue, id: "unwanted") },
+  "schedule" => ->(client, message) { client.schedule(message.queue, "leap", cron: "0 0 29 2 *") }
+}.freeze
+
+# Calls the agent as clients/conformance/outages_test.go describes.
+def make_calls(message, order)
+  client = Fairlead::Client.new(socket: order["socket"])
+  call = CALLS.fetch(order["call"])
+  order.fetch("before", 0).times { call.call(client, message) }
+  say(event: "ready", seq: message.seq)
+  sleep(0.01) while order["gate"] && !File.exist?(order["gate"])
+  say(event: "calling", seq: message.seq)
+  order.fetch("times", 1).times { call.call(client, message) }
+end
+
+# Prints the failures in the client's log.
+module Hook
+  def self.info(_text) = nil
+  def self.error(text) = warn(text)
+
+  def self.warn(text)
+    seq, key = text.match(/\Ajob (\d+) of .*?key "(.*?)"/)&.captures
+    say(event: "failed", seq: seq.to_i, key:, error: text) if seq
+  end
+end
+
 def work_as_ordered(message, order)
+  make_calls(message, order) if order["call"]
   follow_up(message.queue, order["follow_up"])
   block(order["busy_ms"]) if order["busy_ms"]
   ODDITIES[order["odd"] % ODDITIES.size].call if order["odd"]
@@ -237,6 +276,7 @@ end
 def run_workers(workers, _concurrency) = Fairlead.run(*workers)
 
 def work(name, concurrency)
+  Fairlead.configuration.logger = Hook if ENV.key?("FAIRLEAD_TEST_HOOK")
   options = { concurrency:, abandon_after: 1, middleware: [around("outer"), around("inner")] }
   kinds = ENV.fetch("FAIRLEAD_TEST_KINDS", nil)&.dup&.force_encoding(Encoding::UTF_8)&.split(",")
   handlers = kinds&.to_h { |kind| [kind, ->(message) { message.output = kind }] }

@@ -288,6 +288,14 @@ class ActiveJobTest < Minitest::Test
     assert_equal([[-5, 0], [nil, 1], [1, 1], [10**12, 2], [2, 2]], runs(5).map { |run| [run[:arguments].first, run[:message].priority] })
   end
 
+  def test_priorities_that_merge_get_one_warning
+    Fairlead::ActiveJob::Entry::MERGING.clear
+    warnings = [1, 2, 3, 4].map { |priority| NoteJob.set(priority:).perform_later && Fairlead.logger.grep(/priority 3 of NoteJob.*level 2/).size }
+    runs(4)
+
+    assert_equal [[0, 0, 1, 1], 1], [warnings, Fairlead.logger.grep(/no level for/).size]
+  end
+
   def test_the_priority_setting_turns_the_direction
     Fairlead.configuration.priority = ->(priority) { priority > 50 ? :high : 2 - (priority / 10) }
     [0, 10, 99].each { |priority| NoteJob.set(priority:).perform_later(priority) }

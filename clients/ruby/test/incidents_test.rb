@@ -94,6 +94,28 @@ class IncidentsTest < Minitest::Test
     assert_equal 1, Recording::CALLS.grep(/Fairlead-Delivery\W+#{Regexp.escape(tokens.first)}/).size
   end
 
+  def test_perform_later_and_retry_on_wait_for_the_next_agent
+    FragileJob.behaviour = ->(child) { @gate.pop && (child.zero? ? raise(IOError) : ReminderJob.set(wait: 3600).perform_later) }
+    2.times { |child| FragileJob.perform_later(child) }
+    working(Fairlead::ActiveJob.worker(["default"], concurrency: 2, helper: false)) do
+      eventually("both jobs run") { @gate.num_waiting == 2 }
+      restart_during_publishes(2)
+      eventually("both jobs end") { jobs_in(:done).size == 2 }
+    end
+    assert_equal [%w[FragileJob ReminderJob], [1, 1]], [jobs_in(:delayed).map(&:kind).sort, jobs_in(:done).map(&:attempt)]
+    assert_equal 1, Fairlead.logger.grep(/FragileJob, key .* has handled the error: IOError/).size
+  end
+
+  def jobs_in(state) = Fairlead.jobs("default", state:).to_a
+
+  def restart_during_publishes(count)
+    @agent.kill
+    Recording::CALLS.clear
+    count.times { @gate << true }
+    eventually("all have tried") { Recording::CALLS.grep(%r{/default/messages}).uniq.size == count }
+    @agent.start
+  end
+
   def test_a_jobs_own_retry_is_a_failure_only_after_an_error
     [true, false].each { |fails| ResumingJob.perform_later(fails) }
     working(worker) { eventually("both jobs end") { count("ended", "ResumingJob") == 2 } }

@@ -158,6 +158,8 @@ class RailsTest < Minitest::Test
   def test_settings_of_good_job_and_sidekiq_get_a_warning
     add_files("config/initializers/cron.rb" => <<~CRON, "app/jobs/tuned_job.rb" => <<~JOB)
       Rails.configuration.good_job = ActiveSupport::OrderedOptions.new.update(cron: { digest: { cron: "0 3 * * *", class: "ReportJob" } })
+      Rails.configuration.good_job.retry_on_unhandled_error = false
+      GoodJob = Struct.new(:on_thread_error).new(->(error) { warn error })
     CRON
       class TunedJob < ApplicationJob
         good_job_control_concurrency_with total_limit: 1
@@ -170,6 +172,7 @@ class RailsTest < Minitest::Test
     assert_match(/WARN .*GoodJob's concurrency controls, which TunedJob uses/, output)
     assert_match(/WARN .*sidekiq_options, which TunedJob uses/, output)
     assert_match(/WARN .*config.good_job.cron \(digest\)/, output)
+    assert_equal %w[retry_on_unhandled_error on_thread_error], output.scan(/WARN .*ignores GoodJob's (\w+)/).flatten
   end
 
   def test_mail_has_the_kind_of_its_action_only_with_the_option

@@ -66,7 +66,7 @@ module Fairlead
 
     # Returns the Job once it has ended, or as it is after the timeout. A restart of the agent does not end the wait.
     def wait(queue, seq = nil, id: nil, key: nil, timeout: nil)
-      Waiting.new(Job.reference(seq, id, key), timeout).result do |query|
+      Waiting.new(Job.reference(seq, id, key), timeout, pool.outage).result do |query|
         Job.from(pool.waits.ask(queue.to_s, query) { only(pool.long_call("GET", jobs_path(queue, query)).json, query) })
       end
     end
@@ -111,7 +111,8 @@ module Fairlead
 
     def publish_part(queue, drafts)
       missing = drafts.size
-      RunningDelivery.post(pool, "#{Address.queue(queue)}/batch", drafts.map(&:batch_line).join) do |line|
+      headers = RunningDelivery.run ? { "Expect" => "100-continue" } : {} # so that a job knows when it may send the batch again
+      RunningDelivery.post(pool, "#{Address.queue(queue)}/batch", drafts.map(&:batch_line).join, headers) do |line|
         missing -= 1
         yield BatchResult.new(**Job.known(BatchResult, line), error: line["error"] && Error.from(line["error"]))
       end

@@ -9,6 +9,8 @@ module Fairlead
   #
   # Calls raise Error: the agent's refusal, "no_agent", or "outcome_unknown" when the whole answer did not come.
   class Connection
+    CONTINUE = 100
+
     # With a nil path, it looks for the agent each time it opens.
     def initialize(path)
       @path = path
@@ -16,12 +18,10 @@ module Fairlead
     end
 
     # Sends a request and returns its Answer. A block gets each line of the answer as it comes, parsed.
+    # With the header "Expect", it sends the body only once the agent has asked for it.
     def call(verb, target, body = "", headers = {}, &)
-      request = head(verb, target, headers.merge("Content-Length" => body.bytesize)) << body.b
-      exchange do
-        connect.write(request)
-        read_answer(&)
-      end
+      start = head(verb, target, headers.merge("Content-Length" => body.bytesize))
+      exchange { read_body(headers.key?("Expect") ? offer(start, body.b) : request(start << body.b), &) }
     end
 
     # Begins a POST whose body follows in pieces, by #append, while another thread takes the answer by #listen.
@@ -37,7 +37,7 @@ module Fairlead
     end
 
     def listen(&)
-      exchange { read_answer(&) }
+      exchange { read_body(read_head, &) }
     end
 
     def shut(how)
@@ -65,6 +65,31 @@ module Fairlead
       "#{verb} #{target} HTTP/1.1\r\nHost: agent\r\n".b << lines.join << "\r\n"
     end
 
+    # Sends a request, and returns the head of its answer. The agent acts only on a whole request, unless that is a batch.
+    def request(bytes)
+      sent = connect.write(bytes)
+      read_head
+    rescue Wire::Broken => e
+      raise lost(e, unread: sent == false || e.is_a?(Wire::Reset))
+    end
+
+    # Like #request, for a batch. A stopping agent finishes a batch that it has asked for.
+    def offer(start, body)
+      connect.write(start)
+      answer = read_head
+      return answer.tap { answer.headers["connection"] = "close" } unless answer.status == CONTINUE
+
+      @wire.write(body)
+      answer = read_head while answer.status == CONTINUE
+      answer
+    rescue Wire::Broken => e
+      raise lost(e, unread: answer.nil?)
+    end
+
+    def lost(cause, unread: false)
+      Error.new("outcome_unknown", "the agent did not respond: #{cause.message}").tap { |error| error.unread = unread }
+    end
+
     # Closes the connection unless the whole answer was read: after a Timeout, the next caller must not get this caller's answer.
     def exchange
       answer = yield
@@ -72,13 +97,12 @@ module Fairlead
 
       answer
     rescue Wire::Broken, JSON::ParserError => e
-      raise Error.new("outcome_unknown", "the agent did not respond: #{e.message}")
+      raise lost(e)
     ensure
       close if answer.nil? || answer.headers["connection"] == "close"
     end
 
-    def read_answer
-      answer = read_head
+    def read_body(answer)
       each_piece(answer.headers) do |piece|
         answer.body << piece
         next unless block_given? && answer.status < 400

@@ -1,7 +1,7 @@
 # frozen_string_literal: true
 
 require_relative "message"
-require_relative "outcome"
+require_relative "outage"
 require_relative "step_store"
 
 module Fairlead
@@ -27,7 +27,7 @@ module Fairlead
       deliveries.each do |delivery, data|
         message = Message.new(data, delivery, StepStore.new(@path, delivery)) { |progress| @engine.tell(:progress, delivery["token"], progress) }
         @lock.synchronize { @messages[message.token] = message }
-        Thread.new { work(message, received) }.name = "fairlead job"
+        Thread.new { work(Outage::Run.new(message, @path, received, delivery["deadline"])) }.name = "fairlead job"
       end
     end
 
@@ -46,14 +46,15 @@ module Fairlead
 
     private
 
-    def work(message, received)
+    def work(run)
+      message = run.message
       @lock.synchronize { @threads[message.token] = Thread.current }
-      settlement = skipped(message, received) || @worker.attempt(message)
+      settlement = skipped(message, run.received) || @worker.attempt(message, run)
     ensure
       # When the process ends, Ruby kills this thread. The job is then lost with its session, which is not a failure of its own.
       # A process that the handler has forked does not speak for the job either.
       if Thread.main.alive? && Process.pid == @pid
-        finish(message, settlement || Outcome.settlement(message, ThreadError.new("the handler's thread was killed")))
+        finish(message, settlement || @worker.conclude(message, ThreadError.new("the handler's thread was killed")))
       end
     end
 

@@ -10,6 +10,9 @@ module Fairlead
   class Error < StandardError
     attr_reader :code, :detail, :status, :reason
 
+    # For the client: set if the connection broke before the agent had read the request.
+    attr_writer :unread
+
     # Builds an error from the agent's JSON.
     def self.from(error, status = 0)
       new(error["code"], error["message"], status:, reason: error["reason"])
@@ -26,6 +29,11 @@ module Fairlead
     # Whether asking again cannot help.
     def final?
       code == "forbidden" || status == 400 || status == 404
+    end
+
+    # Whether the call certainly changed nothing, because no agent could serve it.
+    def without_effect?
+      code == "no_agent" || status == 503 || @unread == true
     end
   end
 

@@ -15,12 +15,22 @@ module Fairlead
 
     class << self
       # Returns the exception's text and frames, followed by those of its causes. Each gets an equal share of the room.
-      def describe(error)
+      def describe(error, heading = title(error, MAX_TITLE))
         causes = chain(error).drop(1)
         causes = causes.first(MAX_CAUSES - 1) << causes.last if causes.size > MAX_CAUSES
-        titles = [title(error, MAX_TITLE), *causes.map { |cause| "Caused by #{title(cause, MAX_LINE)}" }]
+        titles = [heading, *causes.map { |cause| "Caused by #{title(cause, MAX_LINE)}" }]
         share = (MAX_REASON - titles.sum { |text| text.bytesize + 1 }) / titles.size
         titles.zip([error, *causes]).flat_map { |text, one| [text, *frames(one, share)] }.join("\n")
+      end
+
+      # Returns the whole text of a Reject or a RetryAfter. If another exception has caused it, the frames and causes that fit follow.
+      def describe_verdict(verdict)
+        text = cut(verdict.message, MAX_REASON)
+        begin
+          verdict.cause ? cut(describe(verdict, text), MAX_REASON) : text
+        rescue Exception # rubocop:disable Lint/RescueException -- a cause that cannot be described must not undo the verdict
+          text
+        end
       end
 
       # Returns an exception and its causes, the outermost first.

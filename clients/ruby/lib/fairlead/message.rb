@@ -147,7 +147,7 @@ module Fairlead
     end
 
     def to_s
-      "job #{seq} of #{queue} (#{"#{kind}, " if kind}key #{key.inspect}, attempt #{attempt})"
+      "job #{seq} of #{queue} (#{"#{kind}, " if kind}key #{key.inspect}, attempt #{attempt}#{", id #{id.inspect}" if id})"
     end
 
     def inspect

@@ -29,7 +29,7 @@ module Fairlead
         return snoozed(error, pause_fields(message, own_snooze: false)) if error.is_a?(Paused)
 
         verdict = Failure.chain(error).find { |one| one.is_a?(Reject) || one.is_a?(Postponement) }
-        verdict ? decided(message, verdict) : failed(message, Failure.describe(error)).merge(cause_field(Failure.chain(error)))
+        verdict ? decided(message, verdict) : { result: "nack", reason: Failure.describe(error), **cause_field(Failure.chain(error)) }
       rescue Exception => e # rubocop:disable Lint/RescueException -- an exception's methods, and an output's, are the handler's code too
         { result: "nack", reason: "#{(error || e).class}, which cannot be described" }
       end
@@ -60,20 +60,13 @@ module Fairlead
         snoozed(snooze, fields || { scope: snooze.scope.to_s })
       end
 
-      def failed(message, reason)
-        Fairlead.logger.error("#{message} failed: #{reason}") unless message.revoked?
-        { result: "nack", reason: }
-      end
-
       def decided(message, verdict)
-        reason = Failure.cut(verdict.message, Failure::MAX_REASON)
-        return { result: "reject", reason:, **cause_field([verdict]) } if verdict.is_a?(Reject)
         return own_snooze(message, verdict) if verdict.is_a?(Snooze)
 
-        if message.attempt == message.max_attempts
-          Fairlead.logger.warn("#{message} has used its last attempt on RetryAfter; use Snooze to wait without using an attempt")
-        end
-        { result: "nack", reason:, delay: Duration.spell(verdict.delay) }
+        cause = cause_field([verdict])
+        # The text of an adapter's verdict describes its cause already.
+        reason = cause.empty? ? Failure.describe_verdict(verdict) : Failure.cut(verdict.message, Failure::MAX_REASON)
+        verdict.is_a?(Reject) ? { result: "reject", reason:, **cause } : { result: "nack", reason:, delay: Duration.spell(verdict.delay) }
       end
     end
   end

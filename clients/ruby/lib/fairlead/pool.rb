@@ -1,6 +1,8 @@
 # frozen_string_literal: true
 
 require_relative "connection"
+require_relative "outage"
+require_relative "running_delivery"
 require_relative "waits"
 
 module Fairlead
@@ -26,8 +28,19 @@ module Fairlead
       @waits = Waits.new(path)
     end
 
+    # Like #call_once, but in a running job it waits for an agent that is away.
+    def call(verb, target, body = "", headers = {}, &)
+      call_once(verb, target, body, headers, &)
+    rescue Error => e
+      waiting ||= outage
+      waiting.wait(e, repeatable: Outage.repeatable?(verb, target, headers)) ? retry : raise
+    end
+
+    # Returns the wait for a call that this thread makes.
+    def outage = Outage.new(RunningDelivery.run, @path)
+
     # Makes a short call, once fewer than MAX_CALLS are under way.
-    def call(...)
+    def call_once(...)
       turn = @turns.push(true)
       long_call(...)
     ensure

@@ -4,23 +4,29 @@ require_relative "errors"
 
 module Fairlead
   # The delivery whose handler is running. Its publishes name it, so that they may exceed the tenant's share of storage.
+  # Its calls wait for an agent that is away.
   module RunningDelivery
     HEADER = "Fairlead-Delivery"
     TOKEN = :fairlead_delivery
 
     class << self
-      # Runs the block as part of a delivery. From Ruby 3.2 on, the threads that the block starts inherit the token.
-      def with(token)
+      # Runs the block as part of a delivery. From Ruby 3.2 on, the threads that the block starts inherit the delivery.
+      # +run+ is its Outage::Run, if an agent has delivered it.
+      def with(token, run = nil)
         outer = current
-        self.current = token
+        self.current = [token, run]
         yield
       ensure
+        run&.ended = true
         self.current = outer
       end
 
+      # The Outage::Run that this thread is in, or nil.
+      def run = current&.last
+
       # Posts a job, a batch or an event. An agent before 0.8.0 can refuse the header, and gets the request again without it.
       def post(pool, path, body, headers = {}, &)
-        pool.call("POST", path, body, current ? headers.merge(HEADER => current) : headers, &)
+        pool.call("POST", path, body, token ? headers.merge(HEADER => token) : headers, &)
       rescue Error => e
         raise unless e.code == "invalid_header" && e.message.downcase.include?(HEADER.downcase)
 
@@ -29,10 +35,11 @@ module Fairlead
 
       private
 
+      def token = current&.first
       def current = Fiber.respond_to?(:[]) ? Fiber[TOKEN] : Thread.current.thread_variable_get(TOKEN)
 
-      def current=(token)
-        Fiber.respond_to?(:[]) ? Fiber[TOKEN] = token : Thread.current.thread_variable_set(TOKEN, token)
+      def current=(delivery)
+        Fiber.respond_to?(:[]) ? Fiber[TOKEN] = delivery : Thread.current.thread_variable_set(TOKEN, delivery)
       end
     end
   end

@@ -72,10 +72,10 @@ module Fairlead
     def call(message, verb, rest, body = "", headers = {})
       backoff = Engine::Pause.new
       begin
-        complete(Pool.for(@path).call(verb, target(rest), body, headers))
+        complete(Pool.for(@path).call_once(verb, target(rest), body, headers))
       rescue Error => e
         message.revoke(e.code) if REVOCATIONS.include?(e.code) && !message.revoked?
-        raise explained(e) if message.revoked? || !temporary?(e)
+        raise explained(e) if message.revoked? || !Outage.causes?(e)
 
         backoff.take
         retry
@@ -94,8 +94,6 @@ module Fairlead
       raise Error.new("bad_answer", "the agent's answer is not valid: #{e.message[0, 200]}")
     end
 
-    def temporary?(error) = [503, 504].include?(error.status) || %w[no_agent outcome_unknown].include?(error.code)
-
     def explained(error)
       return error unless error.code == "not_found"
 
@@ -113,7 +111,7 @@ module Fairlead
     end
 
     def ask
-      Pool.for(@path).call("POST", target("give-way")).json["give_way"] == true
+      Pool.for(@path).call_once("POST", target("give-way")).json["give_way"] == true
     rescue StandardError
       false
     end

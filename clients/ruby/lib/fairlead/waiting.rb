@@ -8,7 +8,9 @@ module Fairlead
     LONGEST_ROUND = 45.0 # seconds: less than a connection's patience
     SHORTEST_ROUND = 0.5
 
-    def initialize(reference, timeout)
+    # +outage+ says whether to wait for an agent that is away before the job is found.
+    def initialize(reference, timeout, outage)
+      @outage = outage
       @reference = reference
       @deadline = timeout ? Duration.now + Duration.seconds("timeout", timeout) : Float::INFINITY
       @job = nil # as it was seen last
@@ -37,7 +39,7 @@ module Fairlead
       @job = found
       @error = nil
     rescue Error => e
-      raise if e.final? || (@job.nil? && e.code != "overloaded")
+      raise if e.final? || (@job.nil? && e.code != "overloaded" && !@outage.worth_waiting?(e, repeatable: true))
 
       Fairlead.logger.warn("#{e.message}; still waiting for job #{@reference[:seq] || @reference[:id]}") unless @error
       @error = e

@@ -13,6 +13,9 @@ module Fairlead
     # The agent has closed the connection.
     class Ended < Broken; end
 
+    # The agent has closed the connection without reading all that was sent. Only that resets a Unix socket.
+    class Reset < Ended; end
+
     PATIENCE = 60 # seconds until a silent agent counts as gone: it pings every 15 s, and answers each call within 45 s
     READ_SIZE = 65_536
 
@@ -35,6 +38,7 @@ module Fairlead
     end
 
     # Writes a request. The agent answers a batch while it reads, and stops reading when nobody takes the answer, so this reads too.
+    # It returns whether all was sent.
     def write(bytes)
       until bytes.empty?
         sent = transfer { @socket.write_nonblock(bytes, exception: false) }
@@ -43,8 +47,9 @@ module Fairlead
         readable, = await([@socket]) || raise(Broken, "the agent reads nothing")
         fill unless readable.empty?
       end
+      true
     rescue Ended
-      nil # an agent can refuse a request before it has read all of it, and its answer says why
+      false # an agent can refuse a request before it has read all of it, and its answer says why
     end
 
     # Writes while another thread reads.
@@ -86,7 +91,7 @@ module Fairlead
     def transfer
       yield
     rescue Errno::EPIPE, Errno::ECONNRESET => e
-      raise Ended, e.message
+      raise Reset, e.message
     rescue IOError, SystemCallError => e
       raise Broken, e.message
     end

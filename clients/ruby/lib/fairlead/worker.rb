@@ -3,6 +3,7 @@
 require "securerandom"
 require_relative "crew"
 require_relative "engine"
+require_relative "failure_log"
 require_relative "helper_process"
 require_relative "kinds"
 require_relative "outcome"
@@ -39,6 +40,7 @@ module Fairlead
       @middleware = middleware.to_a
       @helper = helper
       @events = Queue.new
+      @failures = FailureLog.new
       @stopping = false
       validate
     end
@@ -53,15 +55,20 @@ module Fairlead
       Thread.current.thread_variable_set(CURRENT, outer)
     end
 
-    # Calls the handler, and returns the job's settlement whatever it raises.
-    def attempt(message)
+    # Calls the handler, and returns the job's settlement whatever it raises. +run+ is the job's Outage::Run, if an agent has delivered it.
+    def attempt(message, run = nil)
       pid = Process.pid
-      RunningDelivery.with(message.token) { call(message) }
-      Outcome.settlement(message, nil)
+      RunningDelivery.with(message.token, run) { call(message) }
+      conclude(message, nil)
     rescue Exception => e # rubocop:disable Lint/RescueException -- a handler's exit or stack overflow fails its job, not the worker
       raise unless Process.pid == pid # in a process that the handler has forked, an exit is an exit
 
-      Outcome.settlement(message, e)
+      conclude(message, e, run)
+    end
+
+    # Returns the settlement of a job whose handler has raised this error, or nil, and logs a failure.
+    def conclude(message, error, run = nil)
+      Outcome.settlement(message, error).tap { |settlement| @failures.add(message, settlement, run) }
     end
 
     # Works until #stop, without trapping signals. Raises Error if the agent refuses the worker, or abandoned handlers fill half its slots.
@@ -73,6 +80,7 @@ module Fairlead
     ensure
       @stopping = true
       engine&.close
+      @failures.flush(all: true)
     end
 
     # Takes no more jobs; #run returns once the running ones are settled. It is safe in any thread and in a trap, and it is final.

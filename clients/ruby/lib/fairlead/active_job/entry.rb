@@ -1,5 +1,6 @@
 # frozen_string_literal: true
 
+require "concurrent/map"
 require_relative "lock"
 require_relative "mail"
 require_relative "tenant"
@@ -14,6 +15,7 @@ module Fairlead
       RETRY_HEADERS = { "x-fairlead-retry" => "1" }.freeze # lets an operator wake the delayed job
       MAX_KIND = 128 # bytes
       MAX_LEVELS = 100
+      MERGING = Concurrent::Map.new # the queues that this process has warned of, because they merge priorities
 
       attr_reader :job, :queue
 
@@ -45,7 +47,9 @@ module Fairlead
         return @message.merge(priority: @priority) unless @priority.is_a?(Numeric)
 
         levels = (yield if @priority >= 1) || MAX_LEVELS
-        @message.merge(priority: @priority.clamp(0, levels - 1).floor)
+        level = @priority.clamp(0, levels - 1).floor
+        warn_of_merge(level) unless @priority >= 0 && @priority < levels
+        @message.merge(priority: level)
       end
 
       # Leaves an inherited plan out of the publish, and returns whether there was one. The payload keeps it for the job's own children.
@@ -65,6 +69,13 @@ module Fairlead
       end
 
       private
+
+      def warn_of_merge(level)
+        return unless MERGING.put_if_absent(queue, true).nil?
+
+        Fairlead.logger.warn("the queue #{queue} has no level for the priority #{@priority} of #{job.class}, so it shares level #{level} with " \
+                             "other priorities. Raise the queue's priority_levels, or map priorities to levels with Fairlead's setting priority")
+      end
 
       # Retries share the job's id, so it must not make them duplicates.
       def identity_of(job, timestamp)

@@ -148,7 +148,6 @@ module Fairlead
       end
 
       def reject(reason, cause = nil)
-        Fairlead.logger.error("#{@message} becomes a dead letter: #{reason}")
         raise Outcome.with_cause(Reject.new(reason), cause)
       end
     end

@@ -18,7 +18,7 @@ module Fairlead
       # +lease+ is the worker's own setting, or nil. +session+ is the id of the session that has pulled the job.
       def initialize(delivery, lease, session)
         @session = session
-        @token, @queue, @seq, @key = delivery.values_at("token", "queue", "seq", "key")
+        @token, @queue, @seq, @key, @kind, @id = delivery.values_at("token", "queue", "seq", "key", "kind", "id")
         now = Duration.now
         left = seconds_until(delivery["deadline"])
         @lease = lease || [left, 1.0].max
@@ -50,7 +50,7 @@ module Fairlead
       end
 
       def to_s
-        "job #{@seq} of #{queue} (key #{@key.inspect})"
+        "job #{@seq} of #{queue} (#{"#{@kind}, " if @kind}key #{@key.inspect}#{", id #{@id.inspect}" if @id})"
       end
 
       private
