@@ -41,6 +41,7 @@ type Client struct {
 	socket      string
 	user        string // see SetUser
 	seenDefault atomic.Bool
+	draining    atomic.Bool // the latest response to a publish came from an agent that is about to stop
 	dial        func(context.Context) (net.Conn, error)
 	streams     *http.Client // for full-duplex and long-lived requests
 
@@ -115,6 +116,7 @@ type request struct {
 
 	publishes  bool // the request counts towards maxPublishing
 	repeatable bool // a second request changes nothing more; implied by GET and PUT
+	offered    bool // the body is sent only once the agent has asked for it
 }
 
 // do is like doOnce, but in a running job it waits for an agent that is away.
@@ -135,6 +137,7 @@ func (c *Client) doOnce(ctx context.Context, r request) (*http.Response, []byte,
 		case <-ctx.Done():
 			return nil, nil, c.transportError(ctx, ctx.Err())
 		}
+		r.offered = c.draining.Load() && len(r.body) > 0 && deliveryOf(ctx) != nil
 	}
 	if r.json != nil {
 		var err error
@@ -150,6 +153,9 @@ func (c *Client) doOnce(ctx context.Context, r request) (*http.Response, []byte,
 	res, body, err := c.roundTrip(ctx, &r)
 	if err != nil {
 		return nil, nil, c.transportError(ctx, err)
+	}
+	if r.publishes {
+		c.draining.Store(res.Header.Get(api.HeaderState) == api.StateDraining)
 	}
 	if res.StatusCode >= http.StatusBadRequest {
 		return nil, nil, c.decodeError(res.StatusCode, body)

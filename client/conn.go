@@ -128,7 +128,11 @@ func (k *conn) roundTrip(r *request) (*http.Response, []byte, error) {
 	k.sentAny, k.limit.N = false, MaxAnswer
 	fmt.Fprintf(k.out, "%s %s HTTP/1.1\r\nHost: fairlead\r\nContent-Length: %d\r\n", r.method, r.path, len(r.body))
 	_ = r.header.Write(k.out)
-	_, _ = k.out.WriteString("\r\n")
+	if !r.offered {
+		_, _ = k.out.WriteString("\r\n")
+	} else if res, body, err := k.offer(); res != nil || err != nil {
+		return res, body, err
+	}
 	_, _ = k.out.Write(r.body)
 	writeErr := k.out.Flush() // Flush also returns the first error of the writes above
 	if writeErr != nil && !k.sentAny {
@@ -144,6 +148,9 @@ func (k *conn) roundTrip(r *request) (*http.Response, []byte, error) {
 	}
 	// Read the response even if the write failed, because the agent can refuse a request before it has read all of it.
 	res, err := http.ReadResponse(k.in, nil)
+	for err == nil && res.StatusCode == http.StatusContinue { // a proxy can add its own
+		res, err = http.ReadResponse(k.in, nil)
+	}
 	if err != nil {
 		// A Unix socket is reset only if its peer closes it with unread data. The agent acts only on a whole request.
 		_, local := k.Conn.(*net.UnixConn)
@@ -154,6 +161,25 @@ func (k *conn) roundTrip(r *request) (*http.Response, []byte, error) {
 	}
 	body, err := k.readBody(res)
 	res.Close = !stopHangUp() || res.Close || writeErr != nil || k.in.Buffered() > 0
+	return res, body, err
+}
+
+// offer ends the head of a request, and waits until the agent asks for the body. It then returns nothing, and otherwise
+// the agent's refusal. A stopping agent can read a request and drop it, but it finishes one whose body it has asked for.
+func (k *conn) offer() (*http.Response, []byte, error) {
+	_, _ = k.out.WriteString("Expect: 100-continue\r\n\r\n")
+	if err := k.out.Flush(); err != nil {
+		return nil, nil, unreadError{err}
+	}
+	res, err := http.ReadResponse(k.in, nil)
+	switch {
+	case err != nil:
+		return nil, nil, unreadError{err}
+	case res.StatusCode == http.StatusContinue:
+		return nil, nil, nil
+	}
+	res.Close = true
+	body, err := k.readBody(res)
 	return res, body, err
 }
 

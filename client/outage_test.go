@@ -127,6 +127,30 @@ func TestAHandlerRepeatsOnlySafeCalls(t *testing.T) {
 	}
 }
 
+// A stopping agent can read a request and drop it. That must not look like a lost answer.
+func TestAHandlerOffersAPublishToADrainingAgent(t *testing.T) {
+	var requests, stored atomic.Int64
+	c, ctx := serve(t, func(w http.ResponseWriter, r *http.Request) {
+		if requests.Add(1) == 2 {
+			_ = r.Context().Value(connection{}).(net.Conn).Close()
+			return
+		}
+		if body, _ := io.ReadAll(r.Body); string(body) == "row" {
+			stored.Add(1)
+		}
+		w.Header().Set(api.HeaderState, api.StateDraining)
+		_, _ = io.WriteString(w, "{}")
+	})
+	for range 3 {
+		if _, err := c.Publish(client.WithDelivery(ctx, "token"), "q", client.Message{Data: []byte("row")}); err != nil {
+			t.Error(err)
+		}
+	}
+	if stored.Load() != 3 {
+		t.Errorf("%d of 3 jobs were stored", stored.Load())
+	}
+}
+
 func TestAHandlerDoesNotWaitForAWrongSocket(t *testing.T) {
 	t.Parallel()
 	a := agentWithJob(t)

@@ -109,7 +109,7 @@ class IncidentsTest < Minitest::Test
   def jobs_in(state) = Fairlead.jobs("default", state:).to_a
 
   def restart_during_publishes(count)
-    @agent.kill
+    @agent.stop
     Recording::CALLS.clear
     count.times { @gate << true }
     eventually("all have tried") { Recording::CALLS.grep(%r{/default/messages}).uniq.size == count }

@@ -25,11 +25,11 @@ class OutageTest < Minitest::Test
     socket.write("HTTP/1.1 #{status} X\r\nConnection: close\r\nContent-Length: #{body.bytesize}\r\n\r\n#{body}")
   end
 
-  # The first connection to the returned socket meets the block. The second gets a stored job.
-  def unlucky_agent(&mishap)
+  # The connections to the returned socket meet each of +earlier+, and then the block. The last one gets a stored job.
+  def unlucky_agent(*earlier, &mishap)
     server = UNIXServer.new("#{new_folder}/mock.sock")
     Thread.new do
-      server.accept.tap(&mishap).close
+      [*earlier, mishap].each { |serve| server.accept.tap(&serve).close }
       server.accept.tap { |socket| socket.write(STORED) if read_request(socket) }.close
     end
     server.path
@@ -57,6 +57,13 @@ class OutageTest < Minitest::Test
     assert_equal(%i[named signal], repeated { |socket| read_request(socket) })
     assert_equal(%i[named signal], repeated { |socket| refuse(socket, 504, code: "outcome_unknown") })
     assert_equal(%i[named signal batch], repeated { |socket| read_head(socket) })
+  end
+
+  def test_a_publish_is_only_offered_to_a_draining_agent
+    draining = ->(socket) { socket.write(STORED.sub("X\r\n", "X\r\nFairlead-State: draining\r\n")) if read_request(socket) }
+    path = unlucky_agent(draining) { |socket| socket.readpartial(4096) }
+
+    assert_equal([1, 1], in_job(path) { Array.new(2) { Fairlead::Client.new(socket: path).publish("q", "row").seq } })
   end
 
   def test_a_full_store_is_no_outage

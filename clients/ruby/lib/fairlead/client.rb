@@ -111,8 +111,7 @@ module Fairlead
 
     def publish_part(queue, drafts)
       missing = drafts.size
-      headers = RunningDelivery.run ? { "Expect" => "100-continue" } : {} # so that a job knows when it may send the batch again
-      RunningDelivery.post(pool, "#{Address.queue(queue)}/batch", drafts.map(&:batch_line).join, headers) do |line|
+      RunningDelivery.post(pool, "#{Address.queue(queue)}/batch", drafts.map(&:batch_line).join) do |line|
         missing -= 1
         yield BatchResult.new(**Job.known(BatchResult, line), error: line["error"] && Error.from(line["error"]))
       end

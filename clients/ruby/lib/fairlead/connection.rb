@@ -73,7 +73,8 @@ module Fairlead
       raise lost(e, unread: sent == false || e.is_a?(Wire::Reset))
     end
 
-    # Like #request, for a batch. A stopping agent finishes a batch that it has asked for.
+    # Like #request, but waits until the agent asks for the body. A stopping agent can read a request and drop it, but it finishes
+    # one whose body it has asked for.
     def offer(start, body)
       connect.write(start)
       answer = read_head

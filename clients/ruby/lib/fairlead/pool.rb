@@ -25,8 +25,12 @@ module Fairlead
       @turns = SizedQueue.new(MAX_CALLS)
       @lock = Mutex.new
       @idle = []
+      @draining = false
       @waits = Waits.new(path)
     end
+
+    # Whether the latest answer came from an agent that is about to stop.
+    def draining? = @draining
 
     # Like #call_once, but in a running job it waits for an agent that is away.
     def call(verb, target, body = "", headers = {}, &)
@@ -50,7 +54,7 @@ module Fairlead
     # Makes a call that others must not queue behind.
     def long_call(...)
       connection = @lock.synchronize { @idle.pop } || Connection.new(@path)
-      connection.call(...)
+      connection.call(...).tap { |answer| @draining = answer.headers["fairlead-state"] == "draining" }
     ensure
       @lock.synchronize { @idle.size < MAX_CALLS ? @idle.push(connection) : connection.close } if connection
     end

@@ -46,6 +46,7 @@ class Agent
     end
   end
 
+  def stop = @program.stop
   def kill = @program.kill
   def admin_socket = "#{@folder}/admin.sock"
   def plan(name, key) = get("admin", "/v1/queues/#{name}/keys/#{Fairlead::Address.escape(key)}/plan")["plan"]
@@ -75,7 +76,7 @@ class Agent
     @queues = queues
     listen = { socket:, probes_http: "", dashboard_http: "" }
     settings = { nats: @nats || { embedded: { store_dir: "#{@folder}/data" } }, listen:, queues: queues.map { |name, more| { name:, **more } } }
-    File.write("#{@folder}/fairlead.yaml", JSON.generate(settings))
+    File.write("#{@folder}/fairlead.yaml", JSON.generate(settings.merge(agent: { drain_timeout: "100ms" })))
   end
 
   def get(which, target) = request(which, "GET", target)
