@@ -29,18 +29,22 @@ type unreadError struct{ error }
 
 func (e unreadError) Unwrap() error { return e.error }
 
+// hadNoEffect reports whether the call that has met the outage err certainly changed nothing.
+func hadNoEffect(err error) bool {
+	if refusal, ok := errors.AsType[*api.Error](err); ok {
+		return refusal.Code.HTTPStatus() == http.StatusServiceUnavailable
+	}
+	_, unread := errors.AsType[unreadError](err)
+	return unread || errors.Is(err, ErrNoAgent)
+}
+
 // mayRepeat reports whether a running job should repeat a call that has failed with err. safe says that the call may
 // take effect twice.
 func mayRepeat(err error, safe bool) bool {
-	refusal, refused := errors.AsType[*api.Error](err)
-	_, unread := errors.AsType[unreadError](err)
-	switch {
-	case !isOutage(err), refused && refusal.Reason != "": // a full store gets its room from jobs that end
-		return false
-	case refused:
-		return safe || refusal.Code.HTTPStatus() == http.StatusServiceUnavailable
+	if refusal, ok := errors.AsType[*api.Error](err); ok && refusal.Reason != "" {
+		return false // a full store gets its room from jobs that end
 	}
-	return safe || unread || errors.Is(err, ErrNoAgent)
+	return isOutage(err) && (safe || hadNoEffect(err))
 }
 
 // outlast returns the error of call. If ctx belongs to a running job, it first repeats call through an outage, as far
@@ -54,19 +58,25 @@ func (c *Client) outlast(ctx context.Context, safe bool, call func() error) erro
 	if d == nil || !mayRepeat(outage, safe) {
 		return outage
 	}
-	ctx, cancel := context.WithCancelCause(ctx)
+	held, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	defer context.AfterFunc(d.held, func() { cancel(context.Cause(d.held)) })()
 	began := time.Now()
 	ownAgentAway := began
 	for pause := minBackoff; time.Since(began) < d.patience && time.Since(ownAgentAway) < socketLag; pause = nextBackoff(pause) {
-		if sleep(ctx, jitter(pause)); ctx.Err() != nil {
+		if sleep(held, jitter(pause)); held.Err() != nil {
+			return fmt.Errorf("%w (%w)", outage, context.Cause(held))
+		}
+		err := call()
+		switch {
+		case err != nil && ctx.Err() != nil && !hadNoEffect(outage):
 			return fmt.Errorf("%w (%w)", outage, context.Cause(ctx))
+		case !mayRepeat(err, safe):
+			return err
+		case hadNoEffect(outage): // an unknown outcome stays unknown
+			outage = err
 		}
-		if outage = call(); !mayRepeat(outage, safe) {
-			break
-		}
-		if !errors.Is(outage, ErrNoAgent) || !d.isServedElsewhere(ctx, c) {
+		if !errors.Is(err, ErrNoAgent) || !d.isServedElsewhere(held, c) {
 			ownAgentAway = time.Now()
 		}
 	}

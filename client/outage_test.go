@@ -151,6 +151,27 @@ func TestAHandlerOffersAPublishToADrainingAgent(t *testing.T) {
 	}
 }
 
+// Otherwise the error would promise that nothing was stored.
+func TestAnUnknownOutcomeStaysUnknownWhileACallWaits(t *testing.T) {
+	var requests atomic.Int64
+	job, lose := context.WithCancel(t.Context())
+	c, _ := serve(t, func(w http.ResponseWriter, _ *http.Request) {
+		switch requests.Add(1) {
+		case 1:
+			panic(http.ErrAbortHandler)
+		case 3:
+			lose()
+			<-t.Context().Done()
+		}
+		w.WriteHeader(http.StatusServiceUnavailable)
+		_ = json.NewEncoder(w).Encode(api.ErrorBody{Error: &api.Error{Code: api.CodeBroker}})
+	})
+	_, err := c.Publish(client.WithDelivery(job, "token"), "q", client.Message{ID: "a"})
+	if _, refused := errors.AsType[*api.Error](err); refused || !errors.Is(err, client.ErrConnectionLost) || !errors.Is(err, context.Canceled) {
+		t.Errorf("got %v", err)
+	}
+}
+
 func TestAHandlerDoesNotWaitForAWrongSocket(t *testing.T) {
 	t.Parallel()
 	a := agentWithJob(t)

@@ -80,6 +80,17 @@ class OutageTest < Minitest::Test
     assert_raises(Fairlead::Error) { in_job(path, message) { Fairlead::Client.new(socket: path).publish("q") } }
   end
 
+  def test_an_unknown_outcome_stays_unknown_while_a_call_waits
+    message = Fairlead::Message.new("", {})
+    path = unlucky_agent(method(:read_request)) do |socket|
+      message.revoke
+      refuse(socket, 503)
+    end
+    error = assert_raises(Fairlead::Error) { in_job(path, message) { Fairlead::Client.new(socket: path).publish("q", id: "a") } }
+
+    assert_equal "outcome_unknown", error.code
+  end
+
   def test_a_wait_in_a_job_keeps_its_timeout
     path = "#{new_folder}/absent.sock"
     waiting = Thread.new { in_job(path) { assert_raises(Fairlead::Error) { Fairlead::Client.new(socket: path).wait("q", 1, timeout: 0) } } }

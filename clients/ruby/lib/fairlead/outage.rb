@@ -38,15 +38,17 @@ module Fairlead
       @began = @own_agent_away = Duration.now
     end
 
-    # Pauses and returns true if the call should be repeated after this error. The job is then still its worker's.
+    # Pauses before the call is repeated after this error, or raises the call's error. An unknown outcome stays unknown.
     def wait(error, repeatable:)
-      return false unless worth_waiting?(error, repeatable:)
-
-      @pause.take
-      !@run.over?
+      @unknown = error unless error.without_effect?
+      if worth_waiting?(error, repeatable:)
+        @pause.take
+        return unless @run.over?
+      end
+      raise @unknown || error
     end
 
-    # Like #wait, for a caller that makes its own pauses. A full store, which has a reason, gets its room from jobs that end.
+    # Whether the call should be repeated after this error. A full store, which has a reason, gets its room from jobs that end.
     def worth_waiting?(error, repeatable:)
       return false if @run.nil? || @run.over? || !Outage.causes?(error) || error.reason
       return false unless repeatable || error.without_effect?

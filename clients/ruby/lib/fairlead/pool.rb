@@ -37,7 +37,8 @@ module Fairlead
       call_once(verb, target, body, headers, &)
     rescue Error => e
       waiting ||= outage
-      waiting.wait(e, repeatable: Outage.repeatable?(verb, target, headers)) ? retry : raise
+      waiting.wait(e, repeatable: Outage.repeatable?(verb, target, headers))
+      retry
     end
 
     # Returns the wait for a call that this thread makes.
