@@ -112,6 +112,7 @@ class IncidentsTest < Minitest::Test
     @agent.stop
     Recording::CALLS.clear
     count.times { @gate << true }
+    @gate.close # a second run must not block
     eventually("all have tried") { Recording::CALLS.grep(%r{/default/messages}).uniq.size == count }
     @agent.start
   end
