@@ -66,7 +66,7 @@ module Fairlead
 
     # Returns the Job once it has ended, or as it is after the timeout. A restart of the agent does not end the wait.
     def wait(queue, seq = nil, id: nil, key: nil, timeout: nil)
-      Waiting.new(Job.reference(seq, id, key), timeout).result do |query|
+      Waiting.new(Job.reference(seq, id, key), timeout, pool.outage).result do |query|
         Job.from(pool.waits.ask(queue.to_s, query) { only(pool.long_call("GET", jobs_path(queue, query)).json, query) })
       end
     end

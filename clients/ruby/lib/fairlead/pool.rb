@@ -1,6 +1,8 @@
 # frozen_string_literal: true
 
 require_relative "connection"
+require_relative "outage"
+require_relative "running_delivery"
 require_relative "waits"
 
 module Fairlead
@@ -23,11 +25,27 @@ module Fairlead
       @turns = SizedQueue.new(MAX_CALLS)
       @lock = Mutex.new
       @idle = []
+      @draining = false
       @waits = Waits.new(path)
     end
 
+    # Whether the latest answer came from an agent that is about to stop.
+    def draining? = @draining
+
+    # Like #call_once, but in a running job it waits for an agent that is away.
+    def call(verb, target, body = "", headers = {}, &)
+      call_once(verb, target, body, headers, &)
+    rescue Error => e
+      waiting ||= outage
+      waiting.wait(e, repeatable: Outage.repeatable?(verb, target, headers))
+      retry
+    end
+
+    # Returns the wait for a call that this thread makes.
+    def outage = Outage.new(RunningDelivery.run, @path)
+
     # Makes a short call, once fewer than MAX_CALLS are under way.
-    def call(...)
+    def call_once(...)
       turn = @turns.push(true)
       long_call(...)
     ensure
@@ -37,7 +55,7 @@ module Fairlead
     # Makes a call that others must not queue behind.
     def long_call(...)
       connection = @lock.synchronize { @idle.pop } || Connection.new(@path)
-      connection.call(...)
+      connection.call(...).tap { |answer| @draining = answer.headers["fairlead-state"] == "draining" }
     ensure
       @lock.synchronize { @idle.size < MAX_CALLS ? @idle.push(connection) : connection.close } if connection
     end
