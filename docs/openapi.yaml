@@ -1659,6 +1659,7 @@ components:
         local: {type: boolean, description: "an older agent leads, so deliveries and waits are this agent's only"}
         leader: {type: string}
         share_by: {type: string, enum: [turns, time, cost]}
+        slot_remedies: {type: string, description: "what would help if a noisy tenant's slow jobs held the slots"}
         work: {$ref: "#/components/schemas/Work"}
         delivered_per_second: {type: number}
         tenants: {type: array, description: "those with the most waiting, and those that got the most", items: {$ref: "#/components/schemas/TenantOverview"}}

@@ -35,7 +35,9 @@ type QueueOverview struct {
 	AsOf               time.Time        `json:"as_of"`  // earlier than the overview's time if the queue could not be queried since
 	Warnings           []string         `json:"warnings,omitempty"`
 	ShareBy            string           `json:"share_by,omitempty"` // turns, time or cost; "" without fair share
-	Leader             string           `json:"leader,omitempty"`
+	// SlotRemedies says what would help if a noisy tenant's slow jobs held the slots. It is "" while no tenant is noisy.
+	SlotRemedies string `json:"slot_remedies,omitempty"`
+	Leader       string `json:"leader,omitempty"`
 	// Local is true while an agent of an older version leads the queue. Deliveries and waits then cover only this
 	// agent, and Work is empty.
 	Local bool `json:"local,omitempty"`

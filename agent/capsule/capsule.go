@@ -142,6 +142,7 @@ type source struct {
 	empty           bool // the last take got fewer jobs than it requested
 	fullTakes       int  // how many takes in a row have left jobs waiting
 	doubtful        int  // the percentage of the queue's running jobs that may never end, as of the last take
+	lasting         int  // how many of its jobs here belong to tenants that leave the kept slots, as of the last take
 	unconstrained   bool // the last reply said that no settlement would make more jobs available
 	tenure          *broker.Tenure
 	canPark         bool // the leader would hold a take until a job arrives

@@ -42,6 +42,7 @@ func (c *Capsule) Slots(queue string) spare.Report {
 		if s.fullTakes >= backlogTakes {
 			others.Counted += running
 			others.Doubtful += (running*s.doubtful + 50) / 100
+			others.Lasting += min(s.lasting, running)
 		}
 	}
 	return spare.Report{Slots: max(slots-others.Running+others.Counted, 0), Unknown: !known, Others: others}

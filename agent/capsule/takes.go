@@ -164,6 +164,8 @@ func (c *Capsule) recordTakeResult(s *source, r *leader.TakeResult, woken bool, 
 	}
 	s.latency = now.Sub(c.takeSentAt)
 	s.empty, s.canPark, s.doubtful = r.State == leader.Dry, r.Parks, r.Doubtful
+	// This is kept as a count. The other jobs end first, so a percentage would soon be too low.
+	s.lasting = ((s.load.Unsettled()+len(r.Taken))*r.Lasting + 50) / 100
 	if s.fullTakes++; r.State != "" {
 		s.fullTakes = 0
 	}

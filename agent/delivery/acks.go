@@ -90,6 +90,7 @@ func (b *Book) sendAcks(acks []ack, send func([]*broker.Message, []queue.Settlem
 	how := make([]queue.Settlement, len(acks))
 	for i, a := range acks {
 		messages[i], how[i] = a.m, a.settlement.toQueueSettlement()
+		how[i].PublishedRetry, how[i].WasRetry = a.publishedRetry, a.m.Headers[api.RetryHeader] != ""
 	}
 	send(messages, how, func(answers []api.Status) {
 		countsAs, result := Acked, queue.Ack

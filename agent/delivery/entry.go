@@ -45,10 +45,11 @@ type entry struct {
 	lease         time.Duration
 	deadline      instant
 	// mark is set for an adopted job whose worker has a session, and identifies that worker's process; see origin.
-	mark        string
-	unclaimed   bool // the job is adopted, and its worker has not extended it here yet
-	followUps   storage.FollowUps
-	signalledAt time.Time // when the newest signal that the app has read was stored; zero if there is none
+	mark           string
+	unclaimed      bool // the job is adopted, and its worker has not extended it here yet
+	publishedRetry bool // its handler has published a framework's retry
+	followUps      storage.FollowUps
+	signalledAt    time.Time // when the newest signal that the app has read was stored; zero if there is none
 
 	settler    waiter   // the settlement that waits for the leader's reply
 	duplicates []waiter // further settlements that arrived during that wait

@@ -42,8 +42,10 @@ func (b *Book) CountPublish(token string, p *broker.Publication) {
 	if e == nil || e.status(b.now()) != api.StatusOK {
 		return
 	}
+	isRetry := p.Headers[api.RetryHeader] != ""
+	e.publishedRetry = e.publishedRetry || isRetry
 	// A job must be able to retry after its import was refused.
-	p.FromHandler = p.Headers[api.RetryHeader] != "" || e.followUps.Add(len(p.Data))
+	p.FromHandler = isRetry || e.followUps.Add(len(p.Data))
 	p.FanOut = e.followUps.Total()
 }
 

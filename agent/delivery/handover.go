@@ -21,7 +21,7 @@ func (b *Book) ExpectStop() {
 }
 
 // ExpectAdoption makes [Book.ReturnAll] leave running jobs with their workers, for the next agent to adopt. Unless that
-// agent follows at once, the jobs of a worker that is stopping or has no session are still returned.
+// agent follows at once, the jobs of a worker without a session are still returned.
 func (b *Book) ExpectAdoption(atOnce bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -43,7 +43,7 @@ func (b *Book) Running(needsLease func(queue string) bool) (r Running) {
 	defer b.mu.Unlock()
 	for _, e := range b.byToken { // order does not matter: any job decides
 		if e.state == live {
-			r.MayBeOrphaned = r.MayBeOrphaned || e.lacksSession() || !b.mayOutliveLocked(e)
+			r.MayBeOrphaned = r.MayBeOrphaned || e.lacksSession() || e.session != nil && e.session.stopping && !b.restarts
 			r.UnderLease = r.UnderLease || e.m.Tenure != nil || needsLease(e.m.Queue)
 		}
 	}
@@ -52,11 +52,6 @@ func (b *Book) Running(needsLease func(queue string) bool) (r Running) {
 
 // lacksSession reports whether the job's worker has no session that it could open again at the next agent.
 func (e *entry) lacksSession() bool { return !e.detached() && (e.session == nil || e.session.ID == "") }
-
-// mayOutliveLocked reports whether the job's worker can be expected to reach the next agent.
-func (b *Book) mayOutliveLocked(e *entry) bool {
-	return b.restarts || !e.lacksSession() && (e.session == nil || !e.session.stopping)
-}
 
 // ReturnAll tells apps to stop their running jobs, and returns those jobs to their queues. It is the last step of a
 // drain. After [Book.ExpectAdoption], it leaves most of them running instead; see [Book.Left].
@@ -75,7 +70,7 @@ func (b *Book) ReturnAll() {
 			if b.restarts && e.written { // the leader may never confirm its result
 				b.noteLeftLocked(e, nil)
 			}
-		case b.expectsAdoption && e.written && e.revoked != api.RevokedTimeout && b.mayOutliveLocked(e):
+		case b.expectsAdoption && e.written && e.revoked != api.RevokedTimeout && (b.restarts || !e.lacksSession()):
 			b.leaveLocked(e)
 		default:
 			reason := queue.CutOff

@@ -192,7 +192,7 @@ func (l *leader) awaitStreamEnd(t *pendingTake, now time.Time) {
 // "empty" argument is true if the queue has no more jobs for this request.
 func (l *leader) commitTake(t *pendingTake, empty bool) {
 	now := l.w.Now()
-	a := Answer{Tight: l.q.Tight(), Advice: l.q.Advise(now, t.incarnation), Doubtful: l.q.DoubtfulPercent()}
+	a := Answer{Tight: l.q.Tight(), Advice: l.q.Advise(now, t.incarnation), Doubtful: l.q.DoubtfulPercent(), Lasting: l.q.LastingPercent()}
 	if empty {
 		a.State, a.Modern = Dry, true
 	}

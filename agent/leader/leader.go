@@ -238,6 +238,7 @@ func (l *leader) tick() {
 	l.reviewFleet(now)
 	l.watchLosses(now)
 	l.retryDeadLetters()
+	l.learnKinds()
 	l.commit(nil)
 	l.checkAnchor(now)
 	l.ticks++

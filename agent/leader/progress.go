@@ -1,6 +1,7 @@
 package leader
 
 import (
+	"bytes"
 	"cmp"
 	"maps"
 	"slices"
@@ -53,9 +54,13 @@ func (l *leader) recordProgress(list []Progress) {
 		l.progress = map[uint64]Progress{}
 	}
 	for _, p := range list {
-		if l.isStillRunning(p) {
-			l.progress[p.Seq] = p
+		if !l.isStillRunning(p) {
+			continue
 		}
+		if !bytes.Equal(l.progress[p.Seq].Value, p.Value) { // the clients repeat the last report with each extension
+			l.q.NoteProgress(l.w.Now())
+		}
+		l.progress[p.Seq] = p
 	}
 	if len(l.progress) > 2*len(l.q.State().Out) {
 		maps.DeleteFunc(l.progress, func(_ uint64, p Progress) bool { return !l.isStillRunning(p) })

@@ -32,6 +32,9 @@ func (l *leader) handleDeliveryQuery(d *DeliveryQuery, reply func(*Answer)) {
 		l.commit(func() { reply(l.stampAnswer(Answer{Delivery: a})) })
 		return
 	}
+	if d.GiveWay { // the job is between two steps
+		l.q.NoteProgress(now)
+	}
 	a.GiveWay = d.GiveWay && l.q.GiveWay(now, d.Seq)
 	reply(l.stampAnswer(Answer{Delivery: a}))
 }

@@ -293,3 +293,22 @@ func (l *leader) pollStream() {
 		}
 	})
 }
+
+// kindsPerTick limits the reads of learnKinds in one heartbeat interval.
+const kindsPerTick = 16
+
+// learnKinds reads running jobs whose kinds the slow start needs. The journal does not have them.
+func (l *leader) learnKinds() {
+	for _, seq := range l.q.UnknownKinds(kindsPerTick) {
+		l.w.Read(queue.Read{From: seq, Max: 1}, func(messages []*queue.Message, _ bool, err error) {
+			if l.isStopped() || err != nil {
+				return // the next tick tries again
+			}
+			kind := "" // the message of a cancelled job may be gone
+			if len(messages) > 0 && messages[0].Seq == seq {
+				kind = messages[0].Kind
+			}
+			l.q.LearnKind(seq, kind)
+		})
+	}
+}

@@ -81,7 +81,7 @@ func (c *check) fail(what, f string, a ...any) {
 
 func (c *check) published(line string, h headers) *jobRecord {
 	f := &jobRecord{id: len(c.all) + 1, at: c.s.now, line: line, headers: h}
-	f.poison = !c.s.w.calm && c.s.w.only != "none" && c.s.p(0.005)
+	f.poison = !c.s.w.calm && c.s.w.only != "none" && c.s.w.room == 0 && c.s.p(0.005) // a leader that is killed in a full store forgets
 	if c.all = append(c.all, f); c.s.w.mixed {
 		c.s.log("message %d is published on %s: %+v", f.id, line, h)
 	}

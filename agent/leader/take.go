@@ -21,6 +21,8 @@ type TakeResult struct {
 	Parks bool // with Dry: a take with Park would wait at the leader, so it can be sent at once
 	// Doubtful is the percentage of the queue's running jobs that may never end. It is 0 without fair_share.slow_start.
 	Doubtful int
+	// Lasting is the percentage whose tenants leave the kept slots. It is 0 without fair_share.spare_slots.
+	Lasting int
 }
 
 const (
@@ -109,7 +111,7 @@ func (m *Member) handleTakeAnswer(t Take, sent time.Time, a *Answer) TakeResult 
 	m.reportAdvice(a.Advice)
 	return TakeResult{
 		Taken: a.Taken, Jobs: jobs, No: t.No, Asked: sent.Add(a.Parked), State: a.State, Tight: a.Tight, Parks: a.Modern && m.shouldPark(now),
-		Doubtful: a.Doubtful,
+		Doubtful: a.Doubtful, Lasting: a.Lasting,
 	}
 }
 

@@ -317,6 +317,8 @@ type Answer struct {
 	Dormant   bool          `json:"dormant,omitempty"`    // to a heartbeat: the queue has long been empty, so skip the next one
 	// Doubtful is set in the answer to a take: the percentage of the queue's running jobs that may never end.
 	Doubtful int `json:"doubtful,omitempty"`
+	// Lasting is set like Doubtful; see [queue.Queue.LastingPercent].
+	Lasting int `json:"lasting,omitempty"`
 	// Undelivered may be nil. Otherwise the [World] calls it if it is certain that nobody received the answer.
 	Undelivered func() `json:"-"`
 

@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/internal/core/spare"
 	"github.com/fairlead/fairlead/config"
 )
 
@@ -132,6 +134,9 @@ func (r *queueState) refresh(ctx context.Context, source Source, def config.Queu
 	rows := min(max(MaxRows/queues, LeastRows), MostRows)
 	noisy := r.trend.add(q, status, p, rows)
 	addKinds(q, status, rows)
+	if i := slices.IndexFunc(q.Tenants, func(t api.TenantOverview) bool { return t.Noisy }); i >= 0 {
+		q.SlotRemedies = spare.Remedies(&def, q.Tenants[i].Plan)
+	}
 	r.sample = Sample{QueueStatus: status, At: p.at, NoisyTenants: r.trend.flagged.tenants, NoisyWaiting: r.trend.flagged.waiting, Noisy: noisy}
 	if viewers {
 		if err := addAges(ctx, source, q, max(maxAgeReads/queues, 1)); err != nil {

@@ -37,6 +37,7 @@ type Pulse struct {
 	AwaitingRoom int `json:"awaiting_room,omitempty"`
 	// Suggestion is a sentence that recommends a setting that would share the workers more fairly, or "".
 	Suggestion string `json:"suggestion,omitempty"`
+	Stall      Stall  `json:"stall,omitzero"`
 }
 
 // Pulse returns a summary of the queue's activity. It reports the queue-wide limit that holds jobs back, if any, and
@@ -46,7 +47,7 @@ func (q *Queue) Pulse(now time.Time) *Pulse {
 	return &Pulse{
 		Waiting: q.waitingFrom(0), Later: countLater(&q.jobs.Counts), InFlight: q.jobs.InFlight(),
 		Started: u.Started, Acked: u.Acked, Failed: u.Failed, Held: held, AtShare: q.AtShare(), Suggestion: q.suggestion(),
-		AwaitingRoom: q.roomWaits.len(),
+		AwaitingRoom: q.roomWaits.len(), Stall: q.describeStall(),
 	}
 }
 
@@ -210,7 +211,7 @@ func (q *Queue) describeTenantHold(reason holds.Reason, t *tenant) *Held {
 		h.Limit = q.slowStartLimit(t)
 		return explain(h, fmt.Sprintf("%s, and may use %d until one of its slow jobs succeeds (slow_start)", q.describeSlots(t), h.Limit))
 	case holds.SpareSlots:
-		h.Limit = q.spare.rule.Kept(q.slots())
+		h.Limit = q.spare.rule.Kept(q.wholeSlots())
 		leaves := "leaves"
 		if q.freeSlots(0)-q.spare.fleet.Others().Counted < h.Limit {
 			leaves = "takes no more until that leaves"

@@ -152,6 +152,7 @@ func (q *Queue) GiveUp(now time.Time) (silent []string) {
 	q.isolation.tick(q.lastHeard)
 	q.locks.tick()
 	q.recount()
+	q.watchStall()
 	return silent
 }
 

@@ -44,6 +44,7 @@ type Queue struct {
 	resumes    resumeLanes
 	storage    storageHolds
 	spare      spareSlots
+	stall      stall
 	pausedJobs pauseCount
 	roomWaits  roomWaits
 	totals     tenantTotals

@@ -49,6 +49,9 @@ type Settlement struct {
 	Room journal.Room
 	// Failed is true for an Ack whose handler failed with the error in Reason. The job ends, but counts as a failure.
 	Failed bool
+	// PublishedRetry is true for an Ack whose handler has published a framework's retry, and WasRetry if the job is such a
+	// retry itself. Only the slow start reads them.
+	PublishedRetry, WasRetry bool
 	// Output is the result of an Ack, for the queue's history. OutputDropped says that there was an output, but it was
 	// too large to keep.
 	Output        api.JSON

@@ -57,15 +57,17 @@ func TestOnlyASlowSuccessEarnsTrust(t *testing.T) {
 		how                    Settlement
 		afterDoubt, afterTrust int
 	}{
-		"an ack":               {Settlement{Result: Ack}, trusted, trusted},
-		"a pause":              {Settlement{Pause: journal.Sleeping, Delay: time.Hour}, trusted, trusted},
-		"a snooze":             {Settlement{Delay: time.Hour}, doubted, trusted},
-		"a nack":               {Settlement{Result: Nack, Delay: time.Hour}, doubted, doubted},
-		"a rejection":          {Settlement{Result: Reject}, doubted, doubted},
-		"a timeout":            {Settlement{Result: TimedOut}, doubted, doubted},
-		"a lost job":           {Settlement{Result: Lost}, doubted, doubted},
-		"a framework's retry":  {Settlement{Result: Ack, Failed: true}, doubted, doubted},
-		"a job that never ran": {Settlement{Result: Unused}, doubted, trusted},
+		"an ack":                            {Settlement{Result: Ack}, trusted, trusted},
+		"a pause":                           {Settlement{Pause: journal.Sleeping, Delay: time.Hour}, trusted, trusted},
+		"a snooze":                          {Settlement{Delay: time.Hour}, doubted, trusted},
+		"a nack":                            {Settlement{Result: Nack, Delay: time.Hour}, doubted, doubted},
+		"a rejection":                       {Settlement{Result: Reject}, doubted, doubted},
+		"a timeout":                         {Settlement{Result: TimedOut}, doubted, doubted},
+		"a lost job":                        {Settlement{Result: Lost}, doubted, doubted},
+		"a framework's retry":               {Settlement{Result: Ack, Failed: true}, doubted, doubted},
+		"an ack that has published a retry": {Settlement{Result: Ack, PublishedRetry: true}, doubted, doubted},
+		"the success of a retry":            {Settlement{Result: Ack, WasRetry: true}, doubted, trusted},
+		"a job that never ran":              {Settlement{Result: Unused}, doubted, trusted},
 	} {
 		t.Run(name, func(t *testing.T) {
 			for wasTrusted, want := range map[bool]int{false: c.afterDoubt, true: c.afterTrust} {
@@ -88,8 +90,9 @@ func TestTrustEnds(t *testing.T) {
 		then func(*stream, []Taken)
 		want int
 	}{
-		"not while a job runs": {func(*stream, []Taken) {}, 7},
-		"with the last job":    {func(s *stream, running []Taken) { s.ack(running) }, 4},
+		"not while a job runs":       {func(*stream, []Taken) {}, 7},
+		"after twice the job's time": {func(s *stream, _ []Taken) { s.reportFor(2*time.Second, 8) }, 4},
+		"with the last job":          {func(s *stream, running []Taken) { s.ack(running) }, 4},
 		"when the last job sleeps": {func(s *stream, running []Taken) {
 			s.end(running[0], Settlement{Pause: journal.Sleeping, Delay: time.Hour})
 		}, 4},
@@ -220,5 +223,45 @@ func TestNoJobGivesWayForJobsThatTheSlowStartWouldHold(t *testing.T) {
 			s.reportFor(time.Second, 8)
 			expect.Equal(t, level+": the jobs that give way", len(s.askAll(running)), want)
 		}
+	}
+}
+
+func TestAHeldTenantMayStartAKindThatItIsNotRunning(t *testing.T) {
+	fail := func(s *stream, backup Taken) {
+		s.reportFor(10*time.Second, 2)
+		s.end(backup, Settlement{Result: Reject})
+		s.next(1)
+	}
+	for name, c := range map[string]struct {
+		before func(*stream, Taken)
+		next   []string // the kinds of the jobs that follow
+		want   int
+	}{
+		"another kind":                 {nil, []string{"mail"}, 1},
+		"no kind":                      {nil, []string{""}, 1},
+		"the same kind":                {nil, []string{"backup"}, 0},
+		"behind the same kind":         {nil, []string{"backup", "mail"}, 0},
+		"behind a paused kind":         {func(s *stream, _ Taken) { s.pauseKinds("mail") }, []string{"mail", "backup"}, 0},
+		"after a reload":               {func(s *stream, _ Taken) { s.q.Define(s.q.def); s.list() }, []string{"mail"}, 1},
+		"before a new leader has read": {func(s *stream, _ Taken) { s.restart(); s.reportSlots("b", 2) }, []string{"mail"}, 0},
+		"after a recent failure":       {func(s *stream, job Taken) { s.ofKind(1, "p1.busy", "backup"); fail(s, job) }, []string{"mail"}, 0},
+		"after an old failure": {func(s *stream, job Taken) {
+			s.ofKind(1, "p1.busy", "backup")
+			fail(s, job)
+			s.reportFor(20*time.Second, 2)
+		}, []string{"mail"}, 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := startingSlowly(t, nil)
+			s.reportSlots("b", 2)
+			s.ofKind(1, "p1.busy", "backup")
+			if backup := s.next(1)[0]; c.before != nil {
+				c.before(s, backup)
+			}
+			for _, kind := range c.next {
+				s.ofKind(1, "p1.busy", kind)
+			}
+			expect.Equal(t, "the starts", len(s.next(1)), c.want)
+		})
 	}
 }

@@ -67,6 +67,20 @@ func hangStops(duration time.Duration) func(*workload) {
 	}
 }
 
+// hangDegrades lets an endpoint answer slowly, and then hang. Later, two other tenants each start one long job.
+func hangDegrades(w *workload) {
+	w.webhooks(quietLoad, func(t *simTenant) {
+		w.every(time.Second, func() {
+			if w.elapsed() < w.from+10*time.Second {
+				w.send(t, 1, 2*time.Second)
+			} else {
+				w.send(t, 1, forGood)
+			}
+		})
+		w.after(40*time.Second, func() { w.send(w.tenant(1), 1, forGood); w.send(w.tenant(1), 1, forGood) })
+	})
+}
+
 // hangLull lets the jobs hang while the others are idle. They return after a minute, and need 15 % of the slots.
 func hangLull(w *workload) {
 	w.after(0, func() {
@@ -99,6 +113,7 @@ func TestWithTheSlowStartAQuietTenantHardlyWaits(t *testing.T) {
 		{"hang-mixed for good", []int{10, 20}, hangMixed(forGood), false},
 		{"hang-stops", []int{20}, hangStops(30 * time.Second), true},
 		{"hang-stops for good", []int{10, 20}, hangStops(forGood), false},
+		{"hang-degrades", []int{20}, hangDegrades, false},
 		{"hang-lull", []int{20}, hangLull, false},
 	} {
 		for _, slots := range row.slots {

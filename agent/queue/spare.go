@@ -17,9 +17,10 @@ type spareSlots struct {
 	on        bool
 	rule      spare.Rule
 	fleet     spare.Fleet
-	busy      []*tenant // the tenants that run at least few jobs, or did so at the last review
-	holding   bool      // the last review has held a share
-	lifted    bool      // a standby is taking a job, which needs none of the counted slots
+	kinds     spare.Kinds // empty without the slow start
+	busy      []*tenant   // the tenants that run at least few jobs, or did so at the last review
+	holding   bool        // the last review has held a share
+	lifted    bool        // a standby is taking a job, which needs none of the counted slots
 	sampledAt journal.Instant
 }
 
@@ -29,6 +30,9 @@ func (q *Queue) resetSpare() {
 	p.on, p.busy, p.holding, p.sampledAt = q.def.KeepsSpareSlots(), nil, false, q.at
 	p.rule.ForgetTenants()
 	p.rule.SlowStart = q.def.StartsSlowly()
+	if !p.rule.SlowStart {
+		p.kinds = spare.Kinds{}
+	}
 	if !p.on {
 		*p, q.state.Sharing = spareSlots{}, journal.Sharing{}
 	}
@@ -48,6 +52,12 @@ func (q *Queue) ReportSlots(now time.Time, boot string, r SlotReport) {
 
 // slots returns the fleet's size. A job that runs counts as a slot, even if its agent reports none.
 func (q *Queue) slots() int { return q.capSlots(q.jobs.InFlight()+q.spare.fleet.Free(), 0) }
+
+// wholeSlots is like slots, but includes all slots that other queues use.
+func (q *Queue) wholeSlots() int {
+	others := q.spare.fleet.Others()
+	return q.capSlots(q.jobs.InFlight()+q.spare.fleet.Free()+others.Running-others.Counted, 0)
+}
 
 // capSlots returns how many of n slots the queue's limits let the given level use.
 func (q *Queue) capSlots(n, level int) int {
@@ -83,18 +93,19 @@ func (q *Queue) noteSpareMove(j *jobs.Job) {
 }
 
 // noteSpareEnd tells the rule that a handler has ended. A pause between steps counts as a success, because the job has
-// shown that it gives its slot back. Any other snooze says nothing about the tenant's next jobs.
+// shown that it gives its slot back. Any other snooze says nothing about the tenant's next jobs. Neither does the success of
+// a framework's retry, because a sender's last attempt often returns normally.
 func (q *Queue) noteSpareEnd(j *jobs.Job, attempt int, how *Settlement) {
 	// A job that is being revoked was cancelled, or has exceeded its time limit unless its agent says otherwise.
 	revoked := j.State == jobs.Revoking && (!how.Timed || q.jobs.Cancelled(j.Seq))
-	succeeded := !revoked && (how.Result == Ack && !how.Failed || how.Result == Snooze && how.Pause != 0)
+	succeeded := !revoked && (how.Result == Ack && !how.Failed && !how.PublishedRetry || how.Result == Snooze && how.Pause != 0)
 	// Celery refuses at once to repeat a task that was lost. That says nothing about how long the backlog's jobs take.
 	if q.spare.rule.SlowStart && attempt > 1 && !succeeded && q.at.Sub(j.Since) < spare.QuickJob {
 		return
 	}
 	t := &shareOfJob(j).tenant.spare
 	t.NoteEnd(j.Since, q.at, q.slots())
-	if how.Result != Snooze || succeeded {
+	if succeeded && !how.WasRetry || !succeeded && how.Result != Snooze {
 		t.NoteOutcome(j.Since, q.at, succeeded)
 	}
 }
@@ -157,7 +168,7 @@ func (q *Queue) isCrowded() bool {
 	for level := range q.def.Levels {
 		waiting += q.sched.waitingIn(level)
 	}
-	return waiting > q.slots()
+	return waiting > q.wholeSlots()
 }
 
 // reviewSpare holds and releases the busy tenants. Call it before a decision or a status report. It is not done at each
@@ -210,7 +221,57 @@ func (q *Queue) slowStarts(s *share) int {
 	if r.Slots == 1 && q.runsAdoptedJob() { // a take can overtake the report of that job's slot, which must not turn the rule off
 		r.Slots++
 	}
-	return p.rule.Starts(q.at, &s.tenant.spare, r)
+	starts := p.rule.Starts(q.at, &s.tenant.spare, r)
+	if starts == 0 && q.mayTryAnotherKind(s) {
+		return 1
+	}
+	return starts
+}
+
+// mayTryAnotherKind reports whether the share's next job may start although the slow start holds its tenant. A job that is
+// not in memory counts as another kind, so that it is read.
+func (q *Queue) mayTryAnotherKind(s *share) bool {
+	kinds := &q.spare.kinds
+	if s.tenant.spare.HasFailed(q.at) || kinds.Runs(s.key, spare.UnknownKind) || countIsolatedReady(&s.jobs.Counts) > 0 {
+		return false
+	}
+	if m, line := q.firstMessage(s); m != nil {
+		return !kinds.Runs(s.key, m.Kind)
+	} else if line == nil && s.toReread() == 0 {
+		return false
+	}
+	return true
+}
+
+// noteKind tells the slow start the kind of a running job of the share.
+func (q *Queue) noteKind(s *share, seq uint64, kind string) {
+	if q.spare.rule.SlowStart {
+		q.spare.kinds.Set(seq, s.key, kind)
+	}
+}
+
+// UnknownKinds returns up to n running jobs that an earlier leader has started, and whose kinds may decide about a tenant
+// that the slow start holds. Read them, and call [Queue.LearnKind].
+func (q *Queue) UnknownKinds(n int) (seqs []uint64) {
+	needed := func(t *tenant) bool {
+		return q.spare.kinds.Runs(t.key, spare.UnknownKind) && slices.ContainsFunc(t.shares, func(s *share) bool { return s.suspended && s.startsSlowly })
+	}
+	if !slices.ContainsFunc(q.spare.busy, needed) {
+		return nil
+	}
+	for j := range q.inFlight() {
+		if len(seqs) < n && q.spare.kinds.IsUnknown(j.Seq) && needed(shareOfJob(j).tenant) {
+			seqs = append(seqs, j.Seq)
+		}
+	}
+	return seqs
+}
+
+// LearnKind records the kind of a job from [Queue.UnknownKinds].
+func (q *Queue) LearnKind(seq uint64, kind string) {
+	if j := q.jobs.Get(seq); j != nil && j.State.HasSlot() {
+		q.noteKind(shareOfJob(j), seq, kind)
+	}
 }
 
 // runsAdoptedJob reports whether an agent runs a job that another one has delivered. It visits every running job.
@@ -235,14 +296,33 @@ func (q *Queue) DoubtfulPercent() int {
 	return 100 * q.spare.rule.Doubtful() / max(q.jobs.InFlight(), 1)
 }
 
+// LastingPercent returns which part of the running jobs belongs to busy tenants that leave the kept slots. A worker's other
+// queues need not compete with those for the last free slot. It is 0 while another backlog would take that slot.
+func (q *Queue) LastingPercent() int {
+	p, lasting := &q.spare, 0
+	if len(p.busy) == 0 || p.rule.HasCompetitors() || q.isCrowded() {
+		return 0
+	}
+	for _, t := range p.busy {
+		if !t.spare.IsQuiet() && !t.spare.IsQuick() && p.rule.HasOthers(q.at, t.key) {
+			lasting += t.inFlight()
+		}
+	}
+	return 100 * lasting / max(q.jobs.InFlight(), 1)
+}
+
 // mustLeaveSpare reports whether the share may start no job while the given number of slots is free.
 func (q *Queue) mustLeaveSpare(s *share, free int) bool {
-	p, t := &q.spare, s.tenant
-	if p.lifted || !p.fleet.IsKnown() || t.spare.IsQuick() || free > p.rule.Kept(q.slots()) { // the last two are only shortcuts
+	p, t, others := &q.spare, s.tenant, q.spare.fleet.Others()
+	if others.Lasting > 0 { // otherwise two queues would each count on the other's slots, and together take them all
+		free = min(free, max(free-q.freeSlots(s.level)+p.fleet.Free()-others.Lasting, 0))
+	}
+	if p.lifted || !p.fleet.IsKnown() || t.spare.IsQuick() || free > p.rule.Kept(q.wholeSlots()) { // the last two are only shortcuts
 		return false
 	}
 	r := q.requestOf(s)
-	r.Free = free
+	r.Free, r.Lasting = free, others.Lasting+q.wholeSlots()-r.Slots
+	r.Slots = q.wholeSlots()
 	for _, other := range p.busy {
 		if running := other.inFlight(); other == t || running > spare.Few(r.Slots) && !other.spare.IsQuick() {
 			r.Lasting += running

@@ -8,13 +8,19 @@ import (
 
 	"github.com/fairlead/fairlead/agent/internal/core/holds"
 	"github.com/fairlead/fairlead/agent/internal/core/jobs"
+	"github.com/fairlead/fairlead/agent/internal/core/spare"
 	"github.com/fairlead/fairlead/config"
 	"github.com/fairlead/fairlead/fairshare"
 )
 
-// suggestion returns a status message about a setting that would share the workers more fairly, or "". Call recount
-// first.
+// suggestion returns a status message about a setting that would share the workers more fairly, or "". The warning
+// about a stall takes its place. Call recount first.
 func (q *Queue) suggestion() string {
+	if q.isStalled() {
+		if warning := q.describeStall().Warning; warning != "" {
+			return warning
+		}
+	}
 	if !q.def.FairShare.Enabled {
 		return ""
 	}
@@ -29,17 +35,8 @@ func (q *Queue) suggestion() string {
 	return cmp.Or(q.suggestSharingByTime(), q.suggestFreeingSlots())
 }
 
-// slotRemedies names the settings that help against a tenant whose slow jobs hold the slots.
-func (q *Queue) slotRemedies() string {
-	const others = "a timeout, or limit the tenant with a plan's in_flight"
-	switch {
-	case q.def.StartsSlowly():
-		return "set " + others
-	case q.spare.on:
-		return "set fair_share: {slow_start: true} or " + others
-	}
-	return "set fair_share: {spare_slots: true, slow_start: true} or " + others
-}
+// slotRemedies says what helps against the slow jobs of the tenant with the given key.
+func (q *Queue) slotRemedies(key string) string { return spare.Remedies(&q.def, q.PlanOf(key)) }
 
 // A tenant holds the slots if three quarters of the running jobs are its own, and have run for stuckAfter.
 const stuckAfter = 3 * time.Second
@@ -63,7 +60,7 @@ func (q *Queue) suggestFreeingSlots() string {
 			return ""
 		}
 		return fmt.Sprintf("queue %s: slow jobs of tenant %q hold %d of the %d busy slots while other tenants wait. Turns cannot free a slot: %s",
-			q.def.Name, t.key, t.inFlight(), running, q.slotRemedies())
+			q.def.Name, t.key, t.inFlight(), running, q.slotRemedies(t.key))
 	}
 	return ""
 }
@@ -113,7 +110,7 @@ func (q *Queue) suggestSharingByTime() string {
 		if longer && slow.RecentSeconds/q.configuredWeightOrOne(q.tenants[slow.key]) > slowFactor*u.RecentSeconds/q.configuredWeightOrOne(t) {
 			return fmt.Sprintf("queue %s: tenant %q holds %.0f %% of the worker time while others wait. The queue shares by number of jobs, and ignores how long jobs take. "+
 				"To share worker time instead, set fair_share: {by: time}. If its jobs hang, %s",
-				q.def.Name, slow.key, 100*slow.RecentSeconds/q.usage.queue.read(q.at).RecentSeconds, q.slotRemedies())
+				q.def.Name, slow.key, 100*slow.RecentSeconds/q.usage.queue.read(q.at).RecentSeconds, q.slotRemedies(slow.key))
 		}
 	}
 	return ""

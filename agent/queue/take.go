@@ -159,6 +159,10 @@ func (q *Queue) screen(s *share, m *Message, degree journal.Isolation) screening
 	if q.postpone(s, m) {
 		return rescheduled
 	}
+	if s.tenant.busy && !s.startsSlowly && q.slowStarts(s) == 0 { // the job of another kind that came first has not started
+		q.reviewSpare()
+		return rescheduled
+	}
 	return passed
 }
 
@@ -188,6 +192,7 @@ func (q *Queue) start(s *share, m *Message, to *Taker) Taken {
 	q.completeHandover(s)
 	q.noteSpareTenant(s.key)
 	s.tenant.spare.NoteStart()
+	q.noteKind(s, m.Seq, m.Kind)
 
 	weight := fairshare.Free                                                               // without fair sharing, jobs start in order of arrival
 	if q.def.FairShare.Enabled && (exemption != holds.FromRates || !q.sched.isByTurns()) { // an interrupted job has had its turn

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/agent/internal/core/jobs"
+	"github.com/fairlead/fairlead/agent/internal/core/spare"
 	"github.com/fairlead/fairlead/agent/journal"
 )
 
@@ -88,12 +89,16 @@ func (q *Queue) decideOn(m *Message, decided journal.Op) {
 	}
 	if was.State.HasSlot() && !is.HasSlot() {
 		delete(q.previousAttempts, op.Seq)
+		q.spare.kinds.Remove(op.Seq)
 		held := max(q.at.Sub(was.Since), 0)
 		q.sched.end(q.elapsed(), &was, held)
 		q.usage.end(q.at, op.Seq, was.Group.Level, q.keyOf(shareOfJob(&was), op.Line), held)
 		if was.Isolation == journal.Alone {
 			q.isolation.noteAloneEnded(op.Seq)
 		}
+	}
+	if was.State.HasSlot() != is.HasSlot() {
+		q.stall.activeAt = q.at
 	}
 	if was.State.HasSlot() {
 		q.noteSpareMove(&was)
@@ -176,6 +181,7 @@ func (q *Queue) countRunning(j *jobs.Job) {
 	q.sched.resume(q.elapsed(), s, weight)
 	q.usage.resume(q.at, j.Seq, s.level, q.keyOf(s, j.Subject))
 	q.updateCapped(s.tenant)
+	q.noteKind(s, j.Seq, spare.UnknownKind)
 }
 
 // inFlight iterates over the jobs that occupy a slot: those that are running or being revoked.

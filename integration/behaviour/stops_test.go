@@ -30,6 +30,7 @@ var stopCapsules = []struct{ capsule, queue string }{{"locked", "locked"}, {"one
 // The workers of a stop.
 const (
 	goesOn        = "goes on"
+	finishes      = "finishes its jobs before it stops"
 	endsWith      = "ends with the agent"
 	endsAfter     = "ends after it"
 	sessionless   = "has no session"
@@ -162,13 +163,18 @@ func TestEveryStop(t *testing.T) {
 		{"a kill", killed, false, true, true},
 	}
 	for i, stop := range stops {
-		for _, worker := range []string{goesOn, endsWith, endsAfter, sessionless, sessionlessOn} {
+		for _, worker := range []string{goesOn, finishes, endsWith, endsAfter, sessionless, sessionlessOn} {
 			t.Run(fmt.Sprintf("%s/embedded=%t/the worker %s", stop.name, stop.embedded, worker), func(t *testing.T) {
 				if i > 0 {
 					harness.Slow(t)
 				}
 				harness.Virtually(t, func(t *testing.T) {
 					s := startStopScene(t, stop.embedded, worker != sessionless && worker != sessionlessOn)
+					if worker == finishes {
+						if _, _, err := s.a.Call(s.a.HTTP, http.MethodPost, "/v1/session/"+s.session.ID+"/stop", nil); err != nil {
+							t.Fatal(err)
+						}
+					}
 					s.restart(stop.cause, func() {
 						if worker == endsWith {
 							s.session.Close()
@@ -176,7 +182,7 @@ func TestEveryStop(t *testing.T) {
 					})
 					staysAtStart := stop.allStay || stop.stays && s.session != nil
 					switch {
-					case stop.stays && (worker == goesOn || worker == sessionlessOn):
+					case stop.stays && (worker == goesOn || worker == finishes || worker == sessionlessOn):
 						if staysAtStart && stop.cause != killed {
 							s.wantNoStart("before the worker is back")
 						}

@@ -22,15 +22,17 @@ type extras struct {
 // settleExtra holds the fields of one settlement that do not fit into its binary encoding. A settlement reports how a
 // delivery ended, for example with an ack or a timeout. Row is the settlement's index in the request.
 type settleExtra struct {
-	Row        uint          `json:"row"`
-	Result     queue.Result  `json:"result,omitempty"` // the real result, if the row holds a substitute
-	WholeKey   bool          `json:"key,omitempty"`
-	WholeQueue bool          `json:"queue,omitempty"`
-	Cost       *int64        `json:"cost,omitempty"`
-	Crashed    bool          `json:"crashed,omitempty"`
-	Witness    queue.Witness `json:"witness,omitempty"`
-	Stop       queue.Stop    `json:"stop,omitempty"`
-	Failed     bool          `json:"failed,omitempty"`
+	Row            uint          `json:"row"`
+	Result         queue.Result  `json:"result,omitempty"` // the real result, if the row holds a substitute
+	WholeKey       bool          `json:"key,omitempty"`
+	WholeQueue     bool          `json:"queue,omitempty"`
+	Cost           *int64        `json:"cost,omitempty"`
+	Crashed        bool          `json:"crashed,omitempty"`
+	Witness        queue.Witness `json:"witness,omitempty"`
+	Stop           queue.Stop    `json:"stop,omitempty"`
+	Failed         bool          `json:"failed,omitempty"`
+	PublishedRetry bool          `json:"published_retry,omitempty"`
+	WasRetry       bool          `json:"was_retry,omitempty"`
 	// Output travels as base64, so that its size is predictable and no content can make the request unreadable.
 	Output        []byte       `json:"output,omitempty"`
 	OutputDropped bool         `json:"dropped,omitempty"`
@@ -77,14 +79,14 @@ func requestJSON(r *leader.Request) []byte {
 		e := settleExtra{Row: uint(i), WholeKey: s.WholeKey, WholeQueue: s.WholeQueue, Cost: s.Cost, Output: []byte(s.Output), OutputDropped: s.OutputDropped}
 		e.Crashed, e.Witness, e.Stop, e.Failed = s.Crashed, s.Witness, s.Stop, s.Failed
 		e.Pause, e.NoWork, e.Progress = s.Pause, s.NoWork, []byte(s.Progress)
-		e.Room, e.StepLog = s.Room, s.StepLog
+		e.Room, e.StepLog, e.PublishedRetry, e.WasRetry = s.Room, s.StepLog, s.PublishedRetry, s.WasRetry
 		if s.Pause != 0 && s.Cost == nil {
 			e.Cost, e.NoCost = new(int64), true
 		}
 		if compatibleResult(s.Result) != s.Result {
 			e.Result = s.Result
 		}
-		if e.Result != "" || s.Cost != nil || s.Crashed || s.Failed || s.Stop != 0 || s.Output != "" || s.OutputDropped || s.StepLog != nil {
+		if e.Result != "" || s.Cost != nil || s.Crashed || s.Failed || s.Stop != 0 || s.Output != "" || s.OutputDropped || s.StepLog != nil || s.PublishedRetry || s.WasRetry {
 			x.Settle = append(x.Settle, e)
 		}
 	}
@@ -142,7 +144,7 @@ func (x *extras) completeRequest(r *leader.Request) error {
 		s.WholeKey, s.Cost, s.Crashed, s.Witness, s.Stop = e.WholeKey, e.Cost, e.Crashed, e.Witness, e.Stop
 		s.WholeQueue, s.Failed = e.WholeQueue, e.Failed
 		s.Pause, s.NoWork, s.Progress = e.Pause, e.NoWork, api.JSON(e.Progress)
-		s.Room, s.StepLog = e.Room, e.StepLog
+		s.Room, s.StepLog, s.PublishedRetry, s.WasRetry = e.Room, e.StepLog, e.PublishedRetry, e.WasRetry
 		if e.NoCost {
 			s.Cost = nil
 		}

@@ -39,7 +39,7 @@ export interface Kind { kind: string; paused?: boolean; running: number; started
 export interface Queue extends Figures {
   kinds?: Kind[]; kinds_total?: number; culprit?: { kind: string; says: string; one_tenant?: boolean };
   pause?: Pause; paused_kinds?: (Pause & { kind: string })[];
-  name: string; leader?: string; paused?: boolean; local?: boolean; share_by?: string; as_of: string; window_seconds: number;
+  name: string; leader?: string; paused?: boolean; local?: boolean; share_by?: string; slot_remedies?: string; as_of: string; window_seconds: number;
   in_flight: number; delayed: number; dead: number; levels: Level[]; latest: DeadLetter[] | null;
   tenants: Tenant[]; tenants_active: number; unlisted_time_shares?: Record<string, number>; rest: Tenants; quiet: Tenants; noisy: Tenants;
   held_back: HeldBack[]; warnings?: string[]; problems?: { message: string }[];

@@ -42,6 +42,7 @@ same id. On a terminal, the command asks before it cancels all jobs of a tenant 
 	command.MarkFlagsMutuallyExclusive("key", "seq")
 	command.ValidArgsFunction = completeQueue(socket)
 	command.RunE = socket.withClient(func(ctx context.Context, c *client.Client, args []string) (err error) {
+		ctx = a.withDelivery(ctx)
 		if command.Flags().Changed("id") && r.ID == "" {
 			return usagef("--id is empty: give the job's id, or leave the flag out to cancel all jobs of the tenant")
 		}

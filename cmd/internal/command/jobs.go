@@ -54,7 +54,7 @@ so it prints a list: {"jobs": […]}.`,
 		if err != nil {
 			return err
 		}
-		list, err := findJobs(ctx, c, args[0], ref, jobLookup{wait: *wait, payload: *payload})
+		list, err := findJobs(a.withDelivery(ctx), c, args[0], ref, jobLookup{wait: *wait, payload: *payload})
 		if err != nil {
 			return err
 		}

@@ -95,7 +95,8 @@ func addPublishFlags(command *cobra.Command) *publishFlags {
 	return f
 }
 
-// withDelivery names the running job in a publish, if this process was started by "fairlead work".
+// withDelivery names the running job, if this process was started by "fairlead work". A call then waits for an agent
+// that restarts, and a publish may exceed its tenant's share.
 func (a *app) withDelivery(ctx context.Context) context.Context {
 	token, _ := a.lookup("FAIRLEAD_TOKEN")
 	return client.WithDelivery(ctx, token)

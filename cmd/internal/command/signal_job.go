@@ -28,6 +28,7 @@ finds the signal later. The first value wins, so it is safe to repeat the comman
 	command.MarkFlagsOneRequired("id", "seq")
 	command.MarkFlagsMutuallyExclusive("id", "seq")
 	command.RunE = a.addSocketFlag(command).withClient(func(ctx context.Context, c *client.Client, args []string) (err error) {
+		ctx = a.withDelivery(ctx)
 		value := client.Message{Data: []byte("true")}
 		if len(args) == 3 {
 			if value, err = a.readMessage(new(publishFlags), args[2:]); err != nil {

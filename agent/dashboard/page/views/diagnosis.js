@@ -27,7 +27,7 @@ function tenantVerdict(queue, ...lead) {
   const time = noisy.work?.time_share ?? 0;
   const shared = queue.share_by === 'cost' ? `${percent(noisy.work?.cost_share ?? 0)} of the cost` : `${percent(noisy.share)} of the deliveries`;
   const used = !queue.local && (time >= noisy.fair_share || queue.share_by === 'time') ? `${percent(time)} of the worker time` : shared;
-  const remedies = ' If slow jobs hold the slots, set spare_slots and slow_start in fair_share, a timeout, or a plan with in_flight.';
+  const remedies = queue.slot_remedies ? ` If slow jobs hold the slots, ${queue.slot_remedies}.` : '';
   const others = quiet.deliveries
     ? ` Quiet tenants wait ${span(quiet.waited_seconds)} on average.`
     : quiet.waiting > 0 && queue.window_seconds > 0 && ` Quiet tenants have ${count(quiet.waiting)} waiting, and none started in the last seconds.${remedies}`;

@@ -18,11 +18,11 @@
 //
 // # The slow start
 //
-// Jobs that may never end get only half of what is left. A tenant is trusted from the success of a slow job, until a slow
-// job fails or none of its jobs runs or waits. The running jobs of any other tenant are doubtful. While its backlog has
+// Jobs that may never end get only half of what is left. A tenant is trusted from the success of a slow job, for twice
+// that job's time, or until a slow job fails or none of its jobs runs or waits. The running jobs of any other tenant are doubtful. While its backlog has
 // shown quick jobs, only the slow ones are. A tenant is held while it has as many doubtful jobs as all doubtful jobs
 // leave slots. So the first hanging tenant gets half of the fleet, and the next a quarter. The slots of other jobs count
-// as left, because they will come free.
+// as left, because they will come free. Without a recent failure, a held tenant may still start a kind that it is not running.
 //
 // # Guarantees
 //

@@ -20,18 +20,20 @@ type Report struct {
 	Others OtherQueues `json:"others,omitzero"`
 }
 
-// OtherQueues counts the slots that the jobs of other queues hold. Each count is a part of the one before it.
+// OtherQueues counts the slots that the jobs of other queues hold.
 type OtherQueues struct {
 	Running int `json:"n,omitempty"`
 	// Counted are those that Report.Slots includes, because their queue would take any slot that is left to it.
 	Counted int `json:"counted,omitempty"`
-	// Doubtful are those that may never come free.
+	// Doubtful are those of Counted that may never come free.
 	Doubtful int `json:"doubtful,omitempty"`
+	// Lasting are those of Counted whose tenants leave the kept slots too. Agents up to 1.0.0 do not send it.
+	Lasting int `json:"lasting,omitempty"`
 }
 
 // plus adds o if sign is 1, and subtracts it if sign is -1.
 func (q OtherQueues) plus(o OtherQueues, sign int) OtherQueues {
-	return OtherQueues{q.Running + sign*o.Running, q.Counted + sign*o.Counted, q.Doubtful + sign*o.Doubtful}
+	return OtherQueues{q.Running + sign*o.Running, q.Counted + sign*o.Counted, q.Doubtful + sign*o.Doubtful, q.Lasting + sign*o.Lasting}
 }
 
 // Add returns the sum of two reports.

@@ -30,13 +30,14 @@ func Few(slots int) int { return max(slots/fewDivisor, 1) }
 // Tenant is what the rule remembers of one tenant. The zero value is a tenant without jobs.
 type Tenant struct {
 	backlogSince journal.Instant // since when it has had waiting jobs; 0 if it has none
+	recentUntil  journal.Instant // until when the success or failure of its last slow job is recent
 	quietSlots   int32           // its part of Rule.quietSlots
 	earned       int32           // the starts that its quick jobs have earned
 	slowJobs     int32           // its running jobs that were slow at the last sample; 0 unless it runs few or more
 	doubtful     int32           // its part of Rule.doubtful
 	quick        bool            // see IsQuick
 	competes     bool            // it counts in Rule.competing
-	trusted      bool            // its last slow job has succeeded
+	trusted      bool            // its last slow job has succeeded, and that is recent
 }
 
 // NoteStart records that one of the tenant's jobs has started.
@@ -61,6 +62,9 @@ func (t *Tenant) ResetSlowJobs() { t.slowJobs = 0 }
 
 // IsQuick reports whether the tenant's quick jobs let it take a kept slot, as of the last [Rule.Update].
 func (t *Tenant) IsQuick() bool { return t.quick }
+
+// IsQuiet reports whether the tenant runs jobs as a quiet one, as of the last [Rule.Update].
+func (t *Tenant) IsQuiet() bool { return t.quietSlots > 0 }
 
 // Activity counts a tenant's jobs in all levels.
 type Activity struct {
@@ -133,13 +137,16 @@ func (r *Rule) Update(now journal.Instant, t *Tenant, a Activity, slots int) {
 	t.quick = t.earned > 0 && (t.slowJobs == 0 || a.Running < slots-r.reserved(slots))
 	if r.SlowStart {
 		t.quick = t.quick && slots < minSlotsKeptFromQuickJobs
-		r.updateDoubtful(t, a)
+		r.updateDoubtful(now, t, a)
 	}
 	t.competes = !isQuiet && a.CanStart && (a.Running < few || t.IsQuick())
 	if t.competes {
 		r.competing++
 	}
 }
+
+// HasCompetitors reports whether a tenant with a backlog would take a kept slot.
+func (r *Rule) HasCompetitors() bool { return r.competing > 0 }
 
 // ForgetTenants must be called when all tenants are deleted at once. The history stays.
 func (r *Rule) ForgetTenants() { r.quietSlots, r.competing, r.doubtful = 0, 0, 0 }
@@ -182,7 +189,7 @@ func (r *Rule) Holds(now journal.Instant, t *Tenant, q Request) bool {
 	switch {
 	case q.Slots < minSlots, q.Free > r.Kept(q.Slots), q.Running < Few(q.Slots), t.IsQuick(), !r.HasOthers(now, q.Key):
 		return false
-	case q.Crowded || r.competing > 0: // no slot would stay free, and a hold would cost the tenant its share or its priority
+	case q.Crowded || r.HasCompetitors(): // no slot would stay free, and a hold would cost the tenant its share or its priority
 		return q.Lasting >= q.Slots-r.reserved(q.Slots)
 	}
 	return true

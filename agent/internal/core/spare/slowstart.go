@@ -12,6 +12,8 @@ const (
 	// minSlotsKeptFromQuickJobs is the smallest fleet in which the slow start keeps slots from a quick backlog too. In a
 	// smaller one, an idle slot would cost more than a tenth of the throughput.
 	minSlotsKeptFromQuickJobs = 10
+	// recentFactor says for how many times its own duration the outcome of a slow job is recent.
+	recentFactor = 2
 )
 
 // Unlimited is the result of [Rule.Starts] for a tenant whose next jobs the slow start does not limit.
@@ -19,10 +21,18 @@ const Unlimited = math.MaxInt32
 
 // NoteOutcome records whether a job that has ended was a success. Only a slow job changes the tenant's trust.
 func (t *Tenant) NoteOutcome(started, now journal.Instant, succeeded bool) {
-	if now.Sub(started) >= QuickJob {
-		t.trusted = succeeded
+	took := now.Sub(started)
+	if took < QuickJob {
+		return
 	}
+	if t.trusted != succeeded {
+		t.trusted, t.recentUntil = succeeded, 0
+	}
+	t.recentUntil = max(t.recentUntil, now.Add(recentFactor*took))
 }
+
+// HasFailed reports whether the tenant's last slow job has failed recently.
+func (t *Tenant) HasFailed(now journal.Instant) bool { return !t.trusted && now < t.recentUntil }
 
 // Doubtful returns how many of the tenant's running jobs may never end, as of the last [Rule.Update].
 func (t *Tenant) Doubtful() int { return int(t.doubtful) }
@@ -31,9 +41,9 @@ func (t *Tenant) Doubtful() int { return int(t.doubtful) }
 func (r *Rule) Doubtful() int { return r.doubtful }
 
 // updateDoubtful recounts the tenant's doubtful jobs.
-func (r *Rule) updateDoubtful(t *Tenant, a Activity) {
-	if a.Running+a.Waiting == 0 {
-		t.trusted = false
+func (r *Rule) updateDoubtful(now journal.Instant, t *Tenant, a Activity) {
+	if a.Running+a.Waiting == 0 || now >= t.recentUntil {
+		t.trusted, t.recentUntil = false, 0
 	}
 	doubtful := a.Running
 	if t.trusted {

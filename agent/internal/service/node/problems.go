@@ -24,12 +24,13 @@ const (
 )
 
 // WatchProblems periodically checks each queue for a lost connection, missing streams, a missing leader, a full store or
-// a failed disk, and reports them to n.Problems. Other components report more specific causes there too. It blocks
-// until the agent stops.
+// a failed disk, and reports them to n.Problems. Other components report more specific causes there too. It also
+// logs stalls. It blocks until the agent stops.
 func (n *Node) WatchProblems() {
 	tick := time.NewTicker(ProblemInterval)
 	defer tick.Stop()
 	served := map[string]time.Time{} // when each queue last served, or was first seen
+	stalled := map[string]bool{}
 	for {
 		select {
 		case <-tick.C:
@@ -39,7 +40,11 @@ func (n *Node) WatchProblems() {
 		for name := range n.Roster().Members() { // order does not matter: the queues are independent
 			failed, full := n.Client.StorageProblems(name)
 			n.Problems.Report(name, diskFailed, failed)
-			found, message := n.diagnose(name, failed, full)
+			at := n.Member(name).Position()
+			found, message := n.diagnose(name, at.Leader, failed, full)
+			if found == "" {
+				stalled[name] = n.logStall(name, &at.Pulse, stalled[name])
+			}
 			if found == "" || served[name].IsZero() {
 				served[name] = time.Now()
 			}
@@ -58,7 +63,7 @@ func (n *Node) WatchProblems() {
 // diagnose returns a reason code and a message that explain why a queue is out of service. Both are empty if the queue
 // is serving, or if the failed disk of an embedded server is the whole explanation. failed and full are the queue's
 // storage problems.
-func (n *Node) diagnose(queue, failed, full string) (reason, message string) {
+func (n *Node) diagnose(queue, leader, failed, full string) (reason, message string) {
 	switch c := n.Client.Connection(); {
 	case c.Embedded && failed != "":
 		return "", ""
@@ -71,7 +76,7 @@ func (n *Node) diagnose(queue, failed, full string) (reason, message string) {
 		return problems.NotSetUp, WithCause("its streams are not set up", n.SetupProblem())
 	}
 	switch {
-	case n.Member(queue).Position().Leader != "":
+	case leader != "":
 		return "", ""
 	case !n.Settings().Coordination.Lead:
 		return problems.NoLeader, "no agent leads the queue, and this agent may not lead (coordination.lead: false): start an agent with lead: true"

@@ -1,6 +1,7 @@
 package status
 
 import (
+	"cmp"
 	"os"
 	"slices"
 	"time"
@@ -108,7 +109,8 @@ func (rep *Reporter) warnings() []string {
 	for _, def := range rep.node.Group.Definitions() {
 		all = append(all, rep.reconciler.SourceProblems(def.Name)...)
 		if member := rep.node.Member(def.Name); member != nil && rep.node.Client.Connected() { // otherwise the advice is out of date
-			all = append(all, member.Position().Suggestion)
+			at := member.Position()
+			all = append(all, cmp.Or(rep.node.StallWarning(def.Name, &at.Pulse), at.Suggestion))
 		}
 		all = append(all, rep.leaderWarnings(def.Name)...)
 		all = append(all, rep.scheduler.Warnings(&def)...)

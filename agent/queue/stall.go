@@ -1,0 +1,98 @@
+package queue
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/internal/core/holds"
+	"github.com/fairlead/fairlead/agent/journal"
+)
+
+const (
+	// stallAfter is how long nothing must have happened before that is reported. The warnings spell it out.
+	stallAfter = 5 * time.Minute
+	// namedHolders is how many tenants a warning names.
+	namedHolders = 3
+)
+
+// stall holds the times that show whether a queue has stopped working.
+type stall struct {
+	activeAt     journal.Instant // when a job last started, ended or made progress, or else when the queue was loaded
+	waitingSince journal.Instant // since when jobs have needed nothing but a slot; 0 if none does
+}
+
+// NoteProgress tells the queue that a running job has shown that it does not hang.
+func (q *Queue) NoteProgress(now time.Time) {
+	q.advance(now)
+	q.stall.activeAt = q.at
+}
+
+// watchStall updates the queue's stall. Call it once a second, after recount.
+func (q *Queue) watchStall() {
+	runnable := 0
+	for level := range q.def.Levels {
+		runnable += q.runnableIn(level)
+	}
+	q.stall.activeAt, q.stall.waitingSince = cmp.Or(q.stall.activeAt, q.at), cmp.Or(q.stall.waitingSince, q.at)
+	if runnable == 0 || q.queueHolds(0)&^holds.CountingSlots != 0 {
+		q.stall.waitingSince = 0
+	}
+}
+
+// isInactive reports whether no job has started, ended or made progress for stallAfter.
+func (q *Queue) isInactive() bool {
+	return q.stall.activeAt != 0 && q.at.Sub(q.stall.activeAt) >= stallAfter
+}
+
+// isStalled reports whether the queue has been inactive for stallAfter, although jobs needed nothing but a slot.
+func (q *Queue) isStalled() bool {
+	return q.isInactive() && q.stall.waitingSince != 0 && q.at.Sub(q.stall.waitingSince) >= stallAfter
+}
+
+// Stall describes a queue in which no job has started, ended or made progress for five minutes.
+type Stall struct {
+	// Waiting is true if jobs have needed nothing but a slot for all that time.
+	Waiting bool `json:"waiting,omitempty"`
+	// Holders says which tenants hold the slots, and what frees them. It is "" if no job runs.
+	Holders string `json:"holders,omitempty"`
+	// Warning is set if other tenants wait for those slots.
+	Warning string `json:"warning,omitempty"`
+}
+
+// describeStall returns the queue's stall, or the zero value. Call recount first.
+func (q *Queue) describeStall() (s Stall) {
+	if !q.isInactive() {
+		return s
+	}
+	running := map[string]int{}
+	for j := range q.inFlight() {
+		running[q.keyOf(shareOfJob(j), j.Subject)]++
+	}
+	if s.Waiting = q.isStalled(); len(running) == 0 {
+		return s
+	}
+	keys := slices.SortedFunc(maps.Keys(running), func(a, b string) int { return cmp.Or(running[b]-running[a], cmp.Compare(a, b)) })
+	var parts []string
+	for _, key := range keys[:min(len(keys), namedHolders)] {
+		parts = append(parts, fmt.Sprintf("tenant %q holds %d", key, running[key]))
+	}
+	s.Holders = fmt.Sprintf("Of its %d busy slots, %s. To free them, %s", q.jobs.InFlight(), strings.Join(parts, ", "), q.slotRemedies(keys[0]))
+	if s.Waiting && q.othersWait(keys[0]) {
+		s.Warning = fmt.Sprintf("queue %s: no job has started or ended for five minutes, while other tenants wait. %s", q.def.Name, s.Holders)
+	}
+	return s
+}
+
+// othersWait reports whether a tenant other than the given one has a job that needs nothing but a slot.
+func (q *Queue) othersWait(key string) bool {
+	if q.keyed {
+		return slices.ContainsFunc(q.totals.byAge.top(2), func(t *tenant) bool { return t.key != key })
+	}
+	largest, _ := q.largestKeys(busiestKeys)
+	return slices.ContainsFunc(largest, func(other string) bool { return other != key && q.keyNumbers(other, math.MaxInt).Runnable > 0 })
+}
