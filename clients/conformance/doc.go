@@ -27,6 +27,9 @@
 //	{"remember":true}              keep the key in the language's context; "end" has the key, what it found there, and what is there then
 //	{"around":true}                have two middlewares print the events "outer", "inner", "/inner" and "/outer"
 //	{"follow_up":10}               publish a delayed job, a batch of one, and the event "followed", each of so many bytes
+//	{"typed":"payload"}            run a definition of the job's kind whose input is a number; "output": one that returns an invalid output;
+//	                               "last": one with a single attempt that fails with "as asked"
+//	{"call":"publish"}             call the agent, as outages_test.go describes
 //	{"quiet":true}                 print nothing about this message
 //	{"steps":[…]}                  run steps and sleeps, as steps_test.go describes
 //
@@ -40,6 +43,8 @@
 //
 // "work-async CAPSULE CONCURRENCY", where a language has a second kind of handler, is the same with that, and so is "work-pool".
 // With FAIRLEAD_TEST_KINDS="a,b" in its environment, a worker has one handler for each of these kinds, which sets its own kind as the output.
+// With FAIRLEAD_TEST_HOOK=1, it prints {"event":"failed","seq":17,"key":"acme","error":"…"} for each failure that its error hook gets.
+// That is Node's onError. In a client without such an option, it is a handler of the client's log.
 // With "A+B" as the capsule, the process runs a worker for each. Workers abandon a handler one second past its time limit.
 //
 // "follow QUEUE" publishes, for the key "a&b", the jobs "first" ({"report":true,"ms":300}, cost 7, timeout 1m) and "second" (delayed

@@ -87,6 +87,15 @@ func (s *scene) recordRequests() (socket string, requests func() []*http.Request
 // startProxy starts a proxy for the agent, and returns its socket. The callback sees each request, and may change it.
 func (s *scene) startProxy(intercept func(*http.Request)) (socket string) {
 	s.Helper()
+	return s.startProxyAround(func(w http.ResponseWriter, r *http.Request, proxy http.Handler) {
+		intercept(r)
+		proxy.ServeHTTP(w, r)
+	})
+}
+
+// startProxyAround is like startProxy, but the callback decides whether and how the proxy gets a request.
+func (s *scene) startProxyAround(serve func(w http.ResponseWriter, r *http.Request, proxy http.Handler)) (socket string) {
+	s.Helper()
 	socket = s.dir + "/proxy.sock"
 	listener, err := net.Listen("unix", socket)
 	if err != nil {
@@ -98,9 +107,8 @@ func (s *scene) startProxy(intercept func(*http.Request)) (socket string) {
 		ErrorLog:  log.New(io.Discard, "", 0),
 	}
 	server := &http.Server{ReadHeaderTimeout: patience, Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		intercept(r)
 		_ = http.NewResponseController(w).EnableFullDuplex() // a batch is answered while it is sent
-		proxy.ServeHTTP(w, r)
+		serve(w, r, proxy)
 	})}
 	go func() { _ = server.Serve(listener) }()
 	s.Cleanup(func() { _ = server.Close() })

@@ -57,6 +57,7 @@ type event struct {
 	Handled     int               `json:"handled,omitempty"`
 	Inherited   string            `json:"inherited,omitempty"`
 	Remembered  string            `json:"remembered,omitempty"`
+	Error       string            `json:"error,omitempty"`
 }
 
 // A worker is a program that works.

@@ -1,8 +1,9 @@
 // The client as clients/conformance tries it: worker.mjs work CAPSULE CONCURRENCY, or publish QUEUE.
 import { AsyncLocalStorage } from 'node:async_hooks';
+import { existsSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { cancel, emit, job, jobs, publish, publishBatch, schedule, signal as sendSignal, Reject, RetryAfter, Snooze, wait, work } from 'fairlead';
+import { cancel, defineJob, emit, job, jobs, publish, publishBatch, schedule, signal as sendSignal, Reject, RetryAfter, Snooze, wait, work } from 'fairlead';
 
 const say = (line) => process.stdout.write(`${JSON.stringify(line)}\n`);
 let handled = 0;
@@ -85,6 +86,43 @@ async function followUp(queue, data) {
   await emit('followed', data);
 }
 
+const number = { '~standard': { version: 1, validate: (value) => (typeof value === 'number' ? { value } : { issues: [{ message: 'no number' }] }) } };
+
+function runTyped(message, context, flaw) {
+  const options = { payload: { input: number }, output: { output: number }, last: { retry: { maxAttempts: 1 } } }[flaw];
+  return defineJob(message.queue, message.kind, options).handle(() => (flaw === 'last' ? raise(new Error('as asked')) : 'text'))(message, context);
+}
+
+const child = { quiet: true };
+const calls = {
+  publish: ({ queue }, options) => publish(queue, child, { kind: 'publish', delay: '1h', ...options }),
+  named: ({ queue }, options) => publish(queue, child, { kind: 'named', id: 'named', delay: '1h', ...options }),
+  batch: async ({ queue }, options) => {
+    for (const { error } of await publishBatch(queue, Array(2).fill({ data: child, kind: 'batch', delay: '1h' }), options)) if (error) throw error;
+  },
+  emit: (_, options) => emit('followed', child, options),
+  signal: ({ queue, seq }, options) => sendSignal(queue, 'go', true, { seq, ...options }),
+  job: ({ queue, seq }, options) => job(queue, { seq }, options),
+  jobs: ({ queue }, options) => jobs(queue, { kind: 'ended', ...options }).next(),
+  wait: ({ queue }, options) => wait(queue, { id: 'ended' }, options),
+  cancel: ({ queue }, options) => cancel(queue, { id: 'unwanted' }, options),
+  schedule: ({ queue }, options) => schedule(queue, 'leap', '', { cron: '0 0 29 2 *', ...options }),
+};
+
+// makeCalls calls the agent as clients/conformance/outages_test.go describes.
+async function makeCalls(message, { call, before = 0, gate, times = 1, socket }) {
+  for (let n = 0; n < before; n++) await calls[call](message, { socket });
+  say({ event: 'ready', seq: message.seq });
+  while (gate && !existsSync(gate)) await sleep(10);
+  say({ event: 'calling', seq: message.seq });
+  for (let n = 0; n < times; n++) await calls[call](message, { socket });
+}
+
+function onError(error, message) {
+  const texts = (one) => (one ? [one.message, ...[one.cause, ...one.errors ?? []].flatMap(texts)] : []);
+  if (message) say({ event: 'failed', seq: message.seq, key: message.key, error: texts(error).join(': ') });
+}
+
 async function handle(message, { signal }) {
   const { seq, attempt, key, priority, queue, id, kind, lock, lockLimit, fence, headers, contentType, data } = message;
   const { ms, fail, after_ms: after, quiet, busy_ms: busy, cleanup_ms: cleanup, odd, hang, report, remember } = order(data);
@@ -101,6 +139,8 @@ async function handle(message, { signal }) {
   if (report) Object.assign(message, { progress: 'half', output: message.cost, cost: 1000 });
   if (order(data).steps) message.output = await runSteps(message, order(data).steps);
   if (order(data).follow_up) await followUp(queue, 'x'.repeat(order(data).follow_up));
+  if (order(data).typed) await runTyped(message, { signal }, order(data).typed);
+  if (order(data).call) await makeCalls(message, order(data));
   if (ms) {
     await sleep(ms, undefined, { signal }).catch(() => say({ event: 'revoked', seq }));
     if (signal.aborted) await sleep(cleanup);
@@ -119,6 +159,7 @@ async function handle(message, { signal }) {
 const [command, name, concurrency] = process.argv.slice(2);
 if (command === 'work') {
   const options = { concurrency: Number(concurrency), abandonAfter: 1000, middleware: [around('outer'), around('inner')] };
+  if (process.env.FAIRLEAD_TEST_HOOK) options.onError = onError;
   const kinds = process.env.FAIRLEAD_TEST_KINDS?.split(',');
   const handlers = kinds ? Object.fromEntries(kinds.map((kind) => [kind, (message) => { message.output = kind; }])) : handle;
   await Promise.all(name.split('+').map((capsule) => work(capsule, handlers, options)));

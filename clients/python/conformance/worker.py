@@ -3,6 +3,7 @@
 import asyncio
 import ctypes
 import json
+import logging
 import os
 import signal
 import sys
@@ -17,6 +18,7 @@ from functools import partial
 from itertools import count
 from pathlib import Path
 from threading import Lock
+from typing import Any, Optional
 
 sys.path.insert(0, str(Path(__file__).parent.parent))
 
@@ -96,8 +98,65 @@ def invoice_step():
         raise RuntimeError("no invoice " + 2000 * "x") from cause
 
 
+def run_typed(message: fairlead_client.Message, flaw: str) -> None:
+    def handler(*_: object) -> str:
+        if flaw == "last":
+            raise RuntimeError("as asked")
+        return "no number"
+
+    retry = fairlead_client.Retry(max_attempts=1) if flaw == "last" else None
+    definition = fairlead_client.define_job(message.queue, message.kind, input=int if flaw == "payload" else dict[str, str], output=int, retry=retry)
+    definition.handle(handler)(message)
+
+
+def call_agent(message: fairlead_client.Message, call: str, socket: Optional[str]) -> None:
+    queue, child = message.queue, {"data": {"quiet": True}, "kind": call, "delay": "1h"}
+    if call == "batch":
+        for result in fairlead_client.publish_batch(queue, [child, child], socket=socket):
+            if result.error:
+                raise result.error
+        return
+    {
+        "publish": lambda: publish(queue, **child, socket=socket),
+        "named": lambda: publish(queue, **child, id=call, socket=socket),
+        "emit": lambda: fairlead_client.emit("followed", child["data"], socket=socket),
+        "signal": lambda: fairlead_client.signal(queue, "go", seq=message.seq, socket=socket),
+        "job": lambda: fairlead_client.job(queue, message.seq, socket=socket),
+        "jobs": lambda: list(fairlead_client.jobs(queue, kind="ended", socket=socket)),
+        "wait": lambda: fairlead_client.wait(queue, id="ended", socket=socket),
+        "cancel": lambda: fairlead_client.cancel(queue, id="unwanted", socket=socket),
+        "schedule": lambda: fairlead_client.schedule(queue, "leap", cron="0 0 29 2 *", socket=socket),
+    }[call]()
+
+
+def make_calls(message: fairlead_client.Message, order: dict[str, Any]) -> None:
+    """Call the agent as clients/conformance/outages_test.go describes."""
+    for _ in range(order.get("before", 0)):
+        call_agent(message, order["call"], order.get("socket"))
+    say(event="ready", seq=message.seq)
+    while "gate" in order and not os.path.exists(order["gate"]):
+        time.sleep(0.01)
+    say(event="calling", seq=message.seq)
+    for _ in range(order.get("times", 1)):
+        call_agent(message, order["call"], order.get("socket"))
+
+
+class Hook(logging.Handler):
+    """Prints the failures in the client's log."""
+
+    def emit(self, record: logging.LogRecord) -> None:
+        if job := getattr(record, "fairlead_job", None):
+            say(event="failed", seq=job["seq"], key=job["key"], error=record.getMessage())
+
+
+if os.environ.get("FAIRLEAD_TEST_HOOK"):
+    logging.getLogger("fairlead_client").addHandler(Hook())
+
+
 def end(message, order):
     fail = order.get("fail")
+    if "typed" in order:
+        run_typed(message, order["typed"])
     if data := "x" * order.get("follow_up", 0):
         publish(message.queue, data, delay="1h")
         fairlead_client.publish_batch(message.queue, [{"data": data, "delay": "1h"}])
@@ -237,6 +296,8 @@ def handle(message):
     order = begin(message)
     if "steps" in order:
         message.output = [run_step(message, entry) for entry in order["steps"]]
+    if "call" in order:
+        make_calls(message, order)
     while order.get("hang"):
         time.sleep(60)
     if message.revoked.wait(order.get("ms", 0) / 1000):
@@ -249,6 +310,8 @@ async def handle_async(message):
     order = begin(message)
     if "steps" in order:
         message.output = [await run_step_async(message, entry) for entry in order["steps"]]
+    if "call" in order:
+        await asyncio.to_thread(make_calls, message, order)
     while order.get("hang"):
         with suppress(asyncio.CancelledError):
             await asyncio.sleep(60)
