@@ -141,6 +141,23 @@ def make_calls(message: fairlead_client.Message, order: dict[str, Any]) -> None:
         call_agent(message, order["call"], order.get("socket"))
 
 
+async def make_calls_async(message: fairlead_client.Message, order: dict[str, Any]) -> None:
+    async def call() -> None:
+        if order["call"] == "wait":
+            await fairlead_client.wait_async(message.queue, id="ended", socket=order.get("socket"))
+        else:  # as the other calls for asyncio do
+            await asyncio.to_thread(call_agent, message, order["call"], order.get("socket"))
+
+    for _ in range(order.get("before", 0)):
+        await call()
+    say(event="ready", seq=message.seq)
+    while "gate" in order and not os.path.exists(order["gate"]):
+        await asyncio.sleep(0.01)
+    say(event="calling", seq=message.seq)
+    for _ in range(order.get("times", 1)):
+        await call()
+
+
 class Hook(logging.Handler):
     """Prints the failures in the client's log."""
 
@@ -311,7 +328,7 @@ async def handle_async(message):
     if "steps" in order:
         message.output = [await run_step_async(message, entry) for entry in order["steps"]]
     if "call" in order:
-        await asyncio.to_thread(make_calls, message, order)
+        await make_calls_async(message, order)
     while order.get("hang"):
         with suppress(asyncio.CancelledError):
             await asyncio.sleep(60)

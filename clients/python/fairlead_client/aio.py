@@ -62,13 +62,13 @@ async def wait_async(
     socket: str | None = None,
 ) -> Job:
     """Like :func:`wait`. Cancelling it ends the wait, not the job."""
-    pool, waiting = shared(socket), Waiting(queue, seq, id, key, timeout)
+    pool, waiting = shared(socket), Waiting(queue, seq, id, key, timeout, socket)
     while True:
         try:
             with waits_of(pool).ask(queue, waiting.query()) as answer:
                 if not waiting.answered(await asyncio.wrap_future(answer) if answer else None):
                     path = waiting.path()
-                    waiting.read(await (_get(socket_path(socket), path) if waiting.job else asyncio.to_thread(pool.call, "GET", path)))
+                    waiting.read(await (_get(socket_path(socket), path) if waiting.job else asyncio.to_thread(pool.call_once, "GET", path)))
         except FairleadError as error:
             waiting.failed(error)
         if found := waiting.result():

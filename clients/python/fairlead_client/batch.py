@@ -5,11 +5,13 @@ from __future__ import annotations
 import json
 from base64 import b64encode
 from collections.abc import Iterable, Mapping
+from functools import partial
 from typing import Any, NamedTuple
 
-from .connection import queue_path, shared
+from .connection import Pool, queue_path, shared
 from .delivery import delivery_header
 from .errors import FairleadError
+from .outages import patiently
 from .values import draft
 
 LINES_PER_REQUEST = 1000
@@ -31,12 +33,11 @@ def publish_batch(queue: str, messages: Iterable[Mapping[str, Any]], *, socket: 
     """
     lines = [_line(index, message) for index, message in enumerate(messages)]
     results: list[BatchResult] = []
+    pool = shared(socket)
     while len(results) < len(lines):
         end = min(len(results) + LINES_PER_REQUEST, len(lines))
         try:
-            with shared(socket).borrow() as connection:
-                for answer in connection.lines(f"{queue_path(queue)}/batch", b"".join(lines[len(results) : end]), delivery_header()):
-                    results.append(_result(answer))
+            patiently(partial(_send, pool, queue, b"".join(lines[len(results) : end]), results), pool.path, repeatable=False)
             if len(results) < end:
                 raise FairleadError("outcome_unknown", "the agent's answer ended early")
         except FairleadError as error:
@@ -45,6 +46,13 @@ def publish_batch(queue: str, messages: Iterable[Mapping[str, Any]], *, socket: 
             unsent = FairleadError("not_sent", f"an earlier part of the batch failed: {error}")
             results += [BatchResult(error=error if index < end else unsent) for index in range(len(results), len(lines))]
     return results
+
+
+def _send(pool: Pool, queue: str, body: bytes, results: list[BatchResult]) -> None:
+    """Send one request, and add each result when it comes."""
+    with pool.borrow() as connection:
+        for answer in connection.lines(f"{queue_path(queue)}/batch", body, delivery_header()):
+            results.append(_result(answer))
 
 
 def _line(index: int, message: Mapping[str, Any]) -> bytes:

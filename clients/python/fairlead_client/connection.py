@@ -15,7 +15,7 @@ import socket
 import threading
 import weakref
 from contextlib import contextmanager
-from functools import lru_cache
+from functools import lru_cache, partial
 from typing import Any, Dict, Iterable, Iterator, List, Mapping, Optional, Tuple, Union
 from urllib.parse import quote
 
@@ -23,6 +23,7 @@ from .answers import parse
 from .discovery import DEFAULT_SOCKET as DEFAULT_SOCKET
 from .discovery import discover
 from .errors import FairleadError
+from .outages import patiently
 
 CONTROL = re.compile("[\0-\x1f\x7f]")
 
@@ -92,14 +93,15 @@ class Connection:
     def call(self, method: str, path: str, body: bytes = b"", headers: Mapping[str, str] = {}) -> bytes:
         """Send a request, and return the body of the answer."""
         request = _request_head(method, path, headers, len(body)) + body
-        reusable = False
+        reusable, sent, status = False, True, 0
         try:
-            _send(self._connected(), request)
+            sent = _send(self._connected(), request)
             status, self.fields, size, last = _parse_head(self._until(b"\r\n\r\n"))
             answer = b"".join(self._chunks()) if size is None else self._read(size)
             reusable = not last
         except _BROKEN as problem:
-            raise _unanswered(problem) from problem
+            # A Unix socket is reset only if its other end is closed with bytes unread.
+            raise _unanswered(problem, unread=not status and (not sent or isinstance(problem, ConnectionResetError))) from problem
         finally:
             if not reusable:  # also after a greenlet's timeout: the answer may still come
                 self.close()
@@ -224,8 +226,10 @@ def _parse_head(head: bytes) -> Tuple[int, Mapping[bytes, bytes], Optional[int],
     return int(first.split(b" ", 2)[1]), fields, size, fields.get(b"connection") == b"close"
 
 
-def _unanswered(problem: Exception) -> FairleadError:
-    return FairleadError("outcome_unknown", f"the agent did not respond: {problem or type(problem).__name__}")
+def _unanswered(problem: Exception, *, unread: bool = False) -> FairleadError:
+    error = FairleadError("outcome_unknown", f"the agent did not respond: {problem or type(problem).__name__}")
+    error._unread = unread
+    return error
 
 
 def _lines(pieces: Iterable[bytes]) -> Iterator[bytes]:
@@ -235,16 +239,18 @@ def _lines(pieces: Iterable[bytes]) -> Iterator[bytes]:
         yield from lines
 
 
-def _send(sock: socket.socket, request: bytes, unsent: Optional[queue.Queue[bytes]] = None) -> None:
+def _send(sock: socket.socket, request: bytes, unsent: Optional[queue.Queue[bytes]] = None) -> bool:
+    """Send a request, and report whether all of it was sent."""
     try:
         sock.sendall(request)
         while unsent is not None:
             piece = unsent.get()
             sock.sendall(b"%x\r\n%s\r\n" % (len(piece), piece))
             if not piece:
-                return
+                break
     except (BrokenPipeError, ConnectionResetError):
-        pass  # an agent can refuse a request before it has read all of it, and its answer says why
+        return False  # an agent can refuse a request before it has read all of it, and its answer says why
+    return True
 
 
 _connections: weakref.WeakSet[Connection] = weakref.WeakSet()
@@ -304,7 +310,14 @@ class Pool:
         finally:
             self._keep(connection)
 
-    def call(self, method: str, path: str, body: bytes = b"", headers: Mapping[str, str] = {}) -> bytes:
+    def call(self, method: str, path: str, body: bytes = b"", headers: Mapping[str, str] = {}, *, repeatable: bool = False) -> bytes:
+        """Like :meth:`call_once`, but inside a handler it waits through an outage.
+
+        After a lost answer, it sends only a GET, a PUT or a ``repeatable`` request again.
+        """
+        return patiently(partial(self.call_once, method, path, body, headers), self.path, repeatable=repeatable or method in ("GET", "PUT"))
+
+    def call_once(self, method: str, path: str, body: bytes = b"", headers: Mapping[str, str] = {}) -> bytes:
         """Send a request, and return the body of the answer."""
         self._turns.get()  # borrow() would cost every publish two generators, and an interrupted call closes its connection itself
         try:

@@ -14,10 +14,10 @@ from contextvars import Context
 from functools import partial
 from typing import Any, Callable, Dict, List, Optional, Tuple
 
-from . import offload, stacks, steps
-from .delivery import running_token
+from . import failure_log, offload, stacks, steps
 from .held import Delivery, Listener
 from .messages import AsyncMessage, Message
+from .outages import running
 from .outcome import settlement
 from .settling import Settlement
 
@@ -35,10 +35,12 @@ class Crew:
         self._handler = handler
         self._messages: Dict[str, Message] = {}
         self._listener: Listener
+        self._socket = ""
         self._open_steps: Optional[Callable[[Message], steps.Steps]] = None
 
     def enable_steps(self, socket: str, stopping: threading.Event) -> None:
         """Let handlers store steps at the agent on this socket, and pause them once ``stopping`` is set. Call it before ``start``."""
+        self._socket = socket
         self._open_steps = partial(steps.at_agent, socket, stopping)
 
     def start(self, listener: Listener) -> None:
@@ -49,6 +51,7 @@ class Crew:
         for message in messages:
             message._on_progress = self._listener.progress
             message._open_steps = self._open_steps
+            message._running.socket = self._socket
             self._messages[message.token] = message
         self._dispatch(messages, received)
 
@@ -56,7 +59,13 @@ class Crew:
         message = self._messages.get(token)
         if message is not None:
             message.revoked_reason = reason
+            message._running.over = True
             self._interrupt(message)
+
+    def report(self, delivery: Dict[str, Any], reason: str) -> None:
+        message = self._messages.get(delivery["token"]) or Message(b"", delivery)
+        context = message._context or Context()
+        context.copy().run(failure_log.report_revocation, message, reason)
 
     def revoke_all(self, reason: str) -> None:
         for token in list(self._messages):
@@ -86,7 +95,7 @@ class Crew:
         return ""
 
     def _finish(self, result: Settlement) -> None:
-        del self._messages[result["token"]]
+        self._messages.pop(result["token"])._running.over = True
         self._listener.ended(result)
 
 
@@ -109,13 +118,16 @@ def checked(handler: Callable[[Any], Any], message: Message) -> None:
 
 def call(handler: Callable[[Any], Any], message: Message) -> Settlement:
     """Run a plain function in a new context, and return its settlement whatever it does."""
-    context = Context()
-    context.run(running_token.set, message.token)
+    context = message._context = Context()
+    context.run(running.set, message._running)
     try:
         context.run(handler, message)
     except BaseException as raised:
-        return settlement(message, raised)
-    return settlement(message, None)
+        return context.run(settlement, message, raised)  # where an error tracker finds the job's user
+    else:
+        return context.run(settlement, message, None)
+    finally:
+        message._running.over, message._context = True, None
 
 
 class Threads(Crew):
@@ -214,11 +226,19 @@ class Tasks(Crew):
 
     def _begin(self, messages: List[Message], received: float) -> None:
         for message in messages:
-            task = self._tasks[message.token] = self._loop.create_task(self._work(message, received))
+            # In a copy of this context, all jobs would share the objects that it holds, such as Sentry's scope.
+            context = message._context = Context()
+            work = self._work(message, received)
+            if sys.version_info >= (3, 11) and self._loop.get_task_factory() is None:  # a factory may not take a context
+                task = self._loop.create_task(work, context=context)
+            else:
+                task = context.run(partial(self._loop.create_task, work))
+            self._tasks[message.token] = task
             task.add_done_callback(partial(self._done, message))
 
     def _done(self, message: Message, _: object) -> None:
         del self._tasks[message.token]
+        message._context = None
         self._offloads.pop(message.token, None)
         if message.token in self._messages:  # the task was cancelled before its first step
             self._finish(settlement(message, asyncio.CancelledError()))
@@ -229,7 +249,7 @@ class Tasks(Crew):
             return self._finish(result)
         offloads = self._offloads[message.token] = offload.Offloads()
         offload.current.set(offloads)
-        running_token.set(message.token)
+        running.set(message._running)
         try:
             await self._handler(message)
         except BaseException as raised:

@@ -6,6 +6,7 @@ import asyncio
 import inspect
 import json
 from collections.abc import Awaitable, Coroutine, Iterable, Mapping, Sequence
+from contextlib import suppress
 from functools import update_wrapper
 from typing import Any, Callable, Generic, TypeVar, overload
 
@@ -142,13 +143,24 @@ class JobDefinition(Generic[In, Out]):
 
     def _begin(self, message: Message) -> Any:
         """Say how the job is retried, and return its payload. Catching errors here would miss those that the job's steps report."""
-        message._on_failure = self._retry._verdict(message) if self._retry else None
+        message._on_failure = None
+        if self._retry:
+            self._retry._apply(message)
         try:
-            return self._input.read(message.json())
+            return self._input.read(message.json()) if message.data else self._read_empty()
         except (json.JSONDecodeError, UnicodeDecodeError) as problem:
             raise with_cause(Reject(f"the payload is not JSON: {problem}"), "invalid_payload") from None
         except (ValueError, RecursionError) as problem:
             raise with_cause(Reject(f"the payload is not valid: {problem}"), "invalid_payload") from None
+
+    def _read_empty(self) -> Any:
+        """Return the payload of a job that has none, such as a schedule's tick: None, or else an object with its defaults."""
+        with suppress(ValueError):
+            return self._input.read(None)
+        try:
+            return self._input.read({})
+        except ValueError as problem:
+            raise ValueError(f"it is empty, which reads as {{}}: {problem}") from None
 
     def _set_output(self, message: Message, value: object) -> None:
         try:

@@ -1,30 +1,35 @@
-"""The delivery whose handler is running. Its publishes name it, so that they may exceed the tenant's share of storage."""
+"""The publishes of a running handler name its delivery, so that they may exceed the tenant's share of storage."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping
-from contextvars import ContextVar
 
 from .connection import shared
 from .errors import FairleadError
+from .outages import running
 
 HEADER = "Fairlead-Delivery"
-
-running_token: ContextVar[str] = ContextVar("fairlead_delivery", default="")
 
 
 def delivery_header() -> dict[str, str]:
     """Return the header that names the running delivery, or no header outside a handler."""
-    token = running_token.get()
-    return {HEADER: token} if token else {}
+    job = running.get()
+    return {HEADER: job.token} if job else {}
 
 
 def post_with_delivery(socket: str | None, path: str, body: bytes, headers: Mapping[str, str]) -> bytes:
     """Post a job or an event. An agent before 0.8.0 refuses the delivery's header, and gets the request again without it."""
-    if named := delivery_header():
-        try:
-            return shared(socket).call("POST", path, body, {**headers, **named})
-        except FairleadError as error:
-            if error.code != "invalid_header" or HEADER.lower() not in str(error).lower():
-                raise
-    return shared(socket).call("POST", path, body, headers)
+    if not (named := delivery_header()):
+        return shared(socket).call_once("POST", path, body, headers)
+    repeatable = _is_deduplicated(headers)
+    try:
+        return shared(socket).call("POST", path, body, {**headers, **named}, repeatable=repeatable)
+    except FairleadError as error:
+        if error.code != "invalid_header" or HEADER.lower() not in str(error).lower():
+            raise
+    return shared(socket).call("POST", path, body, headers, repeatable=repeatable)
+
+
+def _is_deduplicated(headers: Mapping[str, str]) -> bool:
+    """Report whether a repetition is a duplicate, even if the first job has run meanwhile."""
+    return "Fairlead-Id" in headers and headers.get("Fairlead-Dedup", "window") == "window" and "Fairlead-Replace" not in headers

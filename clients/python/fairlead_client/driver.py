@@ -18,6 +18,7 @@ from .channel import Channel
 from .crew import Crew, Tasks
 from .engine import Engine
 from .errors import FairleadError
+from .failure_log import summary
 from .held import Settings
 from .settling import Settlement
 
@@ -56,6 +57,7 @@ class Driver:
             self._engine.run()
         finally:
             self._stop.set()
+            summary.flush()
 
     def close(self) -> None:
         """End at once. Jobs that are still held go back to the queue."""

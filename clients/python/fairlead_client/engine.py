@@ -359,7 +359,7 @@ class Engine:
             if reason == "timeout":
                 held.void = True
                 held.limit = now
-        log.warning("%r was revoked: %s", held, reason)
+        self._crew.report(held.delivery, reason)
         self._crew.revoke(token, reason)
 
     # ---- watch ----

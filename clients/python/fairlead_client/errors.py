@@ -68,6 +68,8 @@ class FairleadError(_Portable):
     ``reason`` says more about some codes: which limit a full queue has reached.
     """
 
+    _unread = False  # the agent has closed the connection before it had read the whole request
+
     def __init__(self, code: str, message: str, *, status: int = 0, reason: str = "") -> None:
         super().__init__(f"{code}: {message}")
         self.code = code

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import traceback
+from contextlib import suppress
 from itertools import groupby
 from typing import NamedTuple
 
@@ -26,16 +27,20 @@ class _Line(NamedTuple):
 
 def describe(problem: BaseException, name: str = "") -> str:
     """Return an exception's text and frames, followed by those of its causes and of a group's members. ``name`` stands for its class."""
-    lines = _frames(problem)
-    causes = _causes(problem)
-    if len(causes) > MAX_CAUSES:
-        causes[MAX_CAUSES - 1 : -1] = []  # the last is the root
-    for relation, cause in causes:
-        lines += [_Line(_TITLE, 0, cut(f"{relation} {_title(cause)}", MAX_PART)), *_frames(cause)]
+    lines = _lines(problem)
     if not lines:
         return cut(_title(problem, name), MAX_REASON)
     head = cut(_title(problem, name), MAX_SUMMARY) + TRACEBACK
     return head + _fit(lines, MAX_REASON - len(head.encode()))
+
+
+def describe_verdict(verdict: BaseException) -> str:
+    """Return the whole text of a Reject or a RetryAfter. If another exception has caused it, add the frames and causes that fit."""
+    text = cut(str(verdict), MAX_REASON)
+    with suppress(Exception):  # a cause that cannot be described must not undo the verdict
+        if _causes(verdict) and (trace := _fit(_lines(verdict), MAX_REASON - len((text + TRACEBACK).encode()))):
+            return text + TRACEBACK + trace
+    return text
 
 
 def cut(text: str, size: int) -> str:
@@ -51,6 +56,16 @@ def members(problem: BaseException) -> list[BaseException]:
 
 def _title(problem: BaseException, name: str = "") -> str:
     return f"{name or type(problem).__name__}: {problem}"
+
+
+def _lines(problem: BaseException) -> list[_Line]:
+    lines = _frames(problem)
+    causes = _causes(problem)
+    if len(causes) > MAX_CAUSES:
+        causes[MAX_CAUSES - 1 : -1] = []  # the last is the root
+    for relation, cause in causes:
+        lines += [_Line(_TITLE, 0, cut(f"{relation} {_title(cause)}", MAX_PART)), *_frames(cause)]
+    return lines
 
 
 def _causes(problem: BaseException) -> list[tuple[str, BaseException]]:

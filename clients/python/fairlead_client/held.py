@@ -52,6 +52,9 @@ class Handlers(Protocol):
     def revoke(self, token: str, reason: str) -> None:
         """Tell a handler to stop."""
 
+    def report(self, delivery: dict[str, Any], reason: str) -> None:
+        """Log a revocation, in the context of the job's handler if that still runs."""
+
     def locate(self, token: str) -> None:
         """Log the line at which an abandoned handler is stuck."""
 

@@ -36,6 +36,9 @@ class Parent(logging.Handler):
     def revoke(self, token: str, reason: str) -> None:
         self.outbox.put(("revoke", token, reason))
 
+    def report(self, delivery: dict[str, Any], reason: str) -> None:
+        self.outbox.put(("report", delivery, reason))
+
     def locate(self, token: str) -> None:
         self.outbox.put(("locate", token))
 

@@ -13,9 +13,10 @@ from typing import Any
 from urllib.parse import urlencode
 
 from .answers import content, parse
-from .connection import queue_path, shared
+from .connection import configured, queue_path, shared
 from .errors import Duration, FairleadError, seconds, spelled
 from .messages import moment
+from .outages import Outage
 from .values import Name, text
 from .waits import waits_of
 
@@ -144,7 +145,7 @@ def wait(
     socket: str | None = None,
 ) -> Job:
     """Return a job once it has ended, or as it is after ``timeout``: check ``ended``. A restart of the agent does not end the wait."""
-    pool, waiting = shared(socket), Waiting(queue, seq, id, key, timeout)
+    pool, waiting = shared(socket), Waiting(queue, seq, id, key, timeout, socket)
     while True:
         try:
             with waits_of(pool).ask(queue, waiting.query()) as answer:
@@ -176,7 +177,7 @@ def purge(queue: str, *, socket: str | None = None) -> int:
 class Waiting:
     """The decisions of one wait, shared by its blocking and its asyncio form."""
 
-    def __init__(self, queue: str, seq: int | None, id: Name | None, key: Name | None, timeout: Duration | None) -> None:
+    def __init__(self, queue: str, seq: int | None, id: Name | None, key: Name | None, timeout: Duration | None, socket: str | None) -> None:
         self.job: Job | None = None  #: as it was seen last
         self._queue = queue
         self._reference = _reference(seq, id, key)
@@ -184,6 +185,7 @@ class Waiting:
         self._next_round = time.monotonic()
         self._end = math.inf if timeout is None else self._next_round + seconds(timeout)
         self._error: FairleadError | None = None
+        self._outage = Outage(configured(socket), repeatable=True)
 
     def query(self) -> dict[str, Any]:
         """Begin a round. The first one only finds the job, so that later ones stay with it."""
@@ -214,7 +216,7 @@ class Waiting:
         self.job, self._error = found, None
 
     def failed(self, error: FairleadError) -> None:
-        if error.code == "forbidden" or 400 <= error.status < 500 or self.job is None and error.code != "overloaded":
+        if error.code == "forbidden" or 400 <= error.status < 500 or self.job is None and error.code != "overloaded" and not self._outage.outlasts(error):
             raise error
         if self._error is None:
             log.warning("%s; still waiting for job %s of %s", error, self._reference.get("seq") or self._reference["id"], self._queue)

@@ -7,10 +7,12 @@ import logging
 import re
 import struct
 import threading
+from contextvars import Context
 from datetime import datetime, timedelta, timezone
 from typing import TYPE_CHECKING, Any, Awaitable, Callable, Coroutine, Dict, Iterator, Optional, Tuple, Type, TypeVar, overload
 
 from .errors import Duration, seconds
+from .outages import Running
 from .reports import MAX_COST as MAX_COST
 from .reports import MAX_PROGRESS, encode, whole_cost
 
@@ -33,7 +35,7 @@ class Message:
         "data", "key", "priority", "queue", "seq", "attempt", "id", "headers", "content_type", "fence", "token",
         "enqueued_at", "revoked", "revoked_reason", "max_attempts", "snoozes", "timeout_at", "output",
         "_cost", "_corrected", "_progress", "_on_progress", "_delivery", "_warned", "kind", "lock", "lock_limit",
-        "give_way_at", "_open_steps", "_steps", "_opening", "_handler_branch", "_progress_json", "_on_failure",
+        "give_way_at", "_open_steps", "_steps", "_opening", "_handler_branch", "_progress_json", "_on_failure", "_running", "_context",
     )  # fmt: skip
 
     data: bytes  #: the payload, byte for byte
@@ -51,7 +53,7 @@ class Message:
     fence: int  #: 0, unless the queue has a single active consumer: then it grows from one worker to the next
     token: str  #: names this delivery
     enqueued_at: datetime  #: when it was stored, in UTC
-    max_attempts: int  #: the job is given up when this attempt fails; 0 is never
+    max_attempts: int  #: the job is given up when this attempt fails; 0 is never. A definition's handler also sees that definition's limit
     snoozes: int  #: how often it was snoozed
     timeout_at: Optional[datetime]  #: when this attempt is revoked; None without a time limit
     give_way_at: Optional[datetime]  #: from when it may have to give up its slot; None unless the queue sets steps.give_way
@@ -96,6 +98,8 @@ class Message:
         self._opening = threading.Lock()
         self._handler_branch: object = None  # the task that runs the handler, or the id of its thread
         self._on_failure: Optional[Exception] = None  # the Reject or RetryAfter that a job definition makes of a failure
+        self._running = Running(self.token)
+        self._context: Optional[Context] = None  # that of its handler
 
     def json(self) -> Any:
         """Return the payload, decoded as JSON."""
@@ -201,7 +205,8 @@ class Message:
         return threading.Event()
 
     def __repr__(self) -> str:
-        return f"<{type(self).__name__} {self.seq} of {self.queue}, key {self.key!r}, attempt {self.attempt}>"
+        names = "".join(f", {name} {value!r}" for name, value in (("kind", self.kind), ("id", self.id)) if value)
+        return f"<{type(self).__name__} {self.seq} of {self.queue}, key {self.key!r}, attempt {self.attempt}{names}>"
 
 
 class AsyncMessage(Message):

@@ -6,8 +6,9 @@ import inspect
 import logging
 from typing import Any
 
+from . import failure_log
 from .errors import SCOPES, Paused, Reject, RetryAfter, spelled
-from .failure import MAX_REASON, cut, describe, members
+from .failure import MAX_REASON, TRACEBACK, cut, describe, describe_verdict, members
 from .messages import Message
 from .reports import MAX_OUTPUT, encode
 from .settling import Settlement
@@ -17,6 +18,7 @@ log = logging.getLogger("fairlead_client")
 VERDICTS = ("Snooze", "RetryAfter", "Reject")  # the weakest first
 MAX_WRAPPERS = 16  # causes can form a ring
 CAUSE = "_fairlead_cause"  # an attribute of exceptions
+LOGGED = "_fairlead_logged"  # an attribute of a verdict whose error a framework has logged already, with its traceback
 
 
 def settlement(message: Message, problem: BaseException | None) -> Settlement:
@@ -26,11 +28,11 @@ def settlement(message: Message, problem: BaseException | None) -> Settlement:
         verdict = _verdict(message, problem if message._steps is None else message._steps.outcome(problem))
     except BaseException as broken:  # an exception's methods, and an output's, are the handler's code too
         reason = f"{type(broken if problem is None else problem).__name__}, which cannot be described"
-        log.error("%r failed: %s", message, reason)
+        _report(message, reason)
         verdict = {"result": "nack", "reason": reason}
     if verdict["result"] == "nack":  # the job keeps its own error as the reason, and a delay that its handler has chosen
         if isinstance(message._on_failure, Reject):
-            verdict = {"result": "reject", "reason": verdict["reason"]}
+            verdict = {"result": "reject", "reason": verdict["reason"], "cause": verdict.get("cause", "error")}
         elif isinstance(message._on_failure, RetryAfter):
             verdict.setdefault("delay", spelled(message._on_failure.delay))
     if message._corrected:
@@ -69,19 +71,30 @@ def _verdict(message: Message, problem: BaseException | None) -> Settlement:
         return {"result": "snooze", "delay": spelled(problem.delay), "reason": problem.reason, **_pause_fields(message, own_snooze=False)}
     verdict = _unwrap(problem)
     if verdict is None:
-        if not message.revoked_reason:
-            log.error("%r failed", message, exc_info=problem)
-        return {"result": "nack", "reason": describe(problem), **_cause_field(problem, MAX_WRAPPERS)}
-    reason = cut(str(verdict), MAX_REASON)
-    if _kind(verdict) == "Reject":
-        return {"result": "reject", "reason": reason, **_cause_field(verdict, 0)}
+        reason, cause = describe(problem), _cause_field(problem, MAX_WRAPPERS)
+        _report(message, reason, logging.ERROR, problem, **cause)
+        return {"result": "nack", "reason": reason, **cause}
     if _kind(verdict) == "Snooze":
+        reason = cut(str(verdict), MAX_REASON)
         log.info("%r is snoozed: %s", message, reason)
         pause = _pause_fields(message, own_snooze=True) if verdict.scope == "job" and verdict.delay == 0 else {}
         return {"result": "snooze", "delay": spelled(verdict.delay), "reason": reason, **(pause or {"scope": verdict.scope})}
-    if message.attempt == message.max_attempts:
-        log.warning("%r has used its last attempt on RetryAfter; use Snooze to wait without using an attempt", message)
-    return {"result": "nack", "delay": spelled(verdict.delay), "reason": reason}
+    reason, cause = describe_verdict(verdict), _cause_field(verdict, 0)
+    rejected, last = _kind(verdict) == "Reject", message.attempt == message.max_attempts
+    headline = reason.partition("\n")[0] or _kind(verdict)
+    if last and not rejected:
+        headline += "; it has used its last attempt on RetryAfter: use Snooze to wait without using an attempt"
+    meant = not cause and TRACEBACK not in reason  # else an invalid payload or another exception is behind it
+    if (rejected or last) and not meant and LOGGED not in vars(verdict):
+        _report(message, headline, logging.ERROR, problem, **cause)
+    else:
+        _report(message, headline, logging.WARNING, **cause)
+    return {"result": "reject", "reason": reason, **cause} if rejected else {"result": "nack", "delay": spelled(verdict.delay), "reason": reason}
+
+
+def _report(message: Message, reason: str, level: int = logging.ERROR, problem: BaseException | None = None, cause: str = "") -> None:
+    if not message.revoked_reason:  # else the revocation has its line
+        failure_log.report(message, reason, level, problem, cause)
 
 
 def _pause_fields(message: Message, *, own_snooze: bool) -> Settlement:

@@ -28,7 +28,7 @@ def set_plan(key: Name, plan: str | None, *, queue: str | None = None, socket: s
     path = f"{'/v1' if queue is None else queue_path(queue)}/keys/{quote(tenant, safe='')}/plan"
     method, body = ("DELETE", b"") if plan is None else ("PUT", json.dumps({"plan": text("plan", plan)}).encode())
     try:
-        answer = json.loads(shared(address).call(method, path, body))
+        answer = json.loads(shared(address).call(method, path, body, repeatable=True))
     except FairleadError as error:
         if error.code == "no_agent":  # the usual message advises FAIRLEAD_SOCKET
             raise FairleadError(error.code, f"no agent answers on the admin socket {address}: check FAIRLEAD_ADMIN_SOCKET") from None

@@ -19,7 +19,7 @@ from contextlib import suppress
 from functools import partial
 from typing import Any, Callable
 
-from . import steps
+from . import failure_log, steps
 from .channel import Channel
 from .crew import Threads, call
 from .held import Listener
@@ -36,7 +36,6 @@ class Processes(Threads):
     def __init__(self, handler: Callable[[Any], Any], size: int, kill_after: dict[str, float]) -> None:
         super().__init__(handler, size)
         self._kill_after = kill_after
-        self._socket = ""
         self._stopping = threading.Event()
         self._lock = threading.Lock()  # guards what follows
         self._idle: list[_Child] = []
@@ -106,8 +105,11 @@ class Processes(Threads):
             del self._busy[message.token]
             if result is not None:
                 self._idle.append(child)
-                return result
-        return settlement(message, ChildProcessError(f"the handler's process {child.reap()}"))
+        if result is None:
+            return settlement(message, ChildProcessError(f"the handler's process {child.reap()}"))
+        if failure_log.is_repetitive(message, result.get("cause", "")) and not message.revoked_reason:
+            failure_log.report(message, result["reason"], cause=result["cause"])
+        return result
 
 
 class _Child:
@@ -193,6 +195,7 @@ def _detach(lifeline: socket.socket) -> None:
 
 def _serve(handler: Callable[[Any], Any], channel: Channel, agent: str) -> None:
     """Run jobs in the child's main thread, while another thread listens for revocations and for the stop. ``agent`` is the socket's path."""
+    failure_log.summary.muted = True  # the worker counts the repeats of all its processes
     stopping = threading.Event()
     given: queue.SimpleQueue[Message] = queue.SimpleQueue()
 
@@ -203,11 +206,13 @@ def _serve(handler: Callable[[Any], Any], channel: Channel, agent: str) -> None:
                 message = Message(*arguments)
                 message._on_progress = partial(channel.send, "progress")
                 message._open_steps = partial(steps.at_agent, agent, stopping)
+                message._running.socket = agent
                 given.put(message)
             elif name == "stop":
                 stopping.set()
             elif message is not None and message.token == arguments[0]:
                 message.revoked_reason = arguments[1]
+                message._running.over = True
                 message.revoked.set()
         os.killpg(os.getpid(), signal.SIGKILL)
 

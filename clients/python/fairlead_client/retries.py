@@ -2,11 +2,15 @@
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Sequence
 from datetime import timedelta
+from functools import cache
 
 from .errors import Duration, Reject, RetryAfter
 from .messages import Message
+
+log = logging.getLogger("fairlead_client")
 
 
 class Retry:
@@ -25,10 +29,27 @@ class Retry:
         except (TypeError, ValueError) as problem:
             raise ValueError(f"backoff is {backoff!r}: {problem}") from None
 
-    def _verdict(self, message: Message) -> Reject | RetryAfter | None:
-        """Return what a failure of this attempt counts as, or None if the queue decides."""
-        if 0 < message.max_attempts <= message.attempt:
+    def _apply(self, message: Message) -> None:
+        """Give a message this limit of attempts, and say what a failure counts as."""
+        allowed = message._delivery.get("max_attempts", 0)
+        message._on_failure = self._verdict(message, allowed)
+        if 0 < allowed < self.max_attempts:
+            _warn_once(message.queue, message.kind, self.max_attempts, allowed)
+        elif self.max_attempts:
+            message.max_attempts = max(self.max_attempts, message.attempt)  # a timeout or a crash can have used the last one
+
+    def _verdict(self, message: Message, allowed: int) -> Reject | RetryAfter | None:
+        """Return what a failure of this attempt counts as, or None if the queue decides. ``allowed`` is the queue's limit."""
+        if 0 < allowed <= message.attempt:
             return None
         if 0 < self.max_attempts <= message.attempt:
             return Reject()
         return RetryAfter(self.backoff[min(message.attempt, len(self.backoff)) - 1]) if self.backoff else None
+
+
+@cache
+def _warn_once(queue: str, kind: str, wanted: int, allowed: int) -> None:
+    log.warning(
+        "the definition of %r asks for %d attempts, but queue %s allows %d: raise its retry.max_attempts in the agent's configuration",
+        kind, wanted, queue, allowed,
+    )  # fmt: skip

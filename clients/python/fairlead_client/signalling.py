@@ -34,7 +34,7 @@ def signal(
         raise TypeError(f"the name of a signal is {name!r}: use a str that is not empty")
     body = encode(f"the value of signal {name!r}", value, sys.maxsize, bytes_as_text=False, by_alias=True).encode()
     path = f"{queue_path(queue)}/signals/{quote(name, safe='')}?{urlencode(recipient(seq, id, key))}"
-    answer = json.loads(shared(socket).call("POST", path, body))
+    answer = json.loads(shared(socket).call("POST", path, body, repeatable=True))
     return Signalled(answer["seq"], answer["duplicate"])
 
 

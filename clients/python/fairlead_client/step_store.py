@@ -10,11 +10,10 @@ from .answers import parse
 from .connection import shared
 from .errors import FairleadError, spelled
 from .messages import Message
+from .outages import repeat
 
 MAX_NAME = 128  # bytes
 MAX_VALUE = 256 << 10  # bytes of JSON
-
-FIRST_RETRY, LONGEST_RETRY = 0.05, 1.0  # seconds between the attempts of a call
 
 
 class Store(Protocol):
@@ -71,7 +70,7 @@ class AgentStore:
 
     def give_way(self) -> bool:
         try:
-            return parse(shared(self._socket).call("POST", f"{self._path}/give-way"))["give_way"] is True
+            return parse(shared(self._socket).call_once("POST", f"{self._path}/give-way"))["give_way"] is True
         except (FairleadError, ValueError, KeyError, TypeError):
             return False
 
@@ -83,16 +82,17 @@ class AgentStore:
         return max(moment - self.now(), 0)
 
     def _call(self, method: str, path: str, body: bytes = b"", headers: dict[str, str] | None = None) -> bytes:
-        delay = FIRST_RETRY
-        while True:
+        def call() -> bytes:
             try:
-                return shared(self._socket).call(method, f"{self._path}/{path}", body, headers or {})
+                return shared(self._socket).call_once(method, f"{self._path}/{path}", body, headers or {})
             except FairleadError as error:
                 if error.code == "not_found":
                     advice = "this agent is too old for steps, or for their costs and signals: upgrade the agent"
                     raise FairleadError(error.code, advice, status=error.status) from None
-                temporary = error.code in ("no_agent", "outcome_unknown") or error.status in (503, 504)
-                if not temporary or self._message.revoked_reason:
-                    raise
-            time.sleep(delay)
-            delay = min(2 * delay, LONGEST_RETRY)
+                raise
+
+        return repeat(call, self._outlasts)
+
+    def _outlasts(self, error: FairleadError) -> bool:
+        temporary = error.code in ("no_agent", "outcome_unknown") or error.status in (503, 504)
+        return temporary and not self._message.revoked_reason

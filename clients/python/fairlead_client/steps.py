@@ -18,10 +18,10 @@ from datetime import datetime, timezone
 from functools import partial
 from typing import Any, Callable, NamedTuple
 
-from .delivery import running_token
 from .errors import MAX_DELAY, Duration, FairleadError, Paused, Reject, seconds
 from .failure import members
 from .messages import Message, unix_time, written
+from .outages import running
 from .outcome import MAX_WRAPPERS, with_cause
 from .reports import encode, whole_cost
 from .schemas import Schema
@@ -437,14 +437,14 @@ class Steps:
         """Surround a step's function, to notice nested steps and its error."""
         self._worked = True
         token = _current.set((self, call))
-        delivery = running_token.set(self._message.token)  # a thread that the handler has started lacks its context
+        delivery = running.set(self._message._running)  # a thread that the handler has started lacks its context
         try:
             yield
         except Exception as error:
             self._note_error(error)
             raise
         finally:
-            running_token.reset(delivery)
+            running.reset(delivery)
             _current.reset(token)
 
     def _note_error(self, error: Exception) -> None:

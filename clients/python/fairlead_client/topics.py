@@ -13,6 +13,7 @@ from urllib.parse import quote
 from .answers import content
 from .connection import Connection, configured, shared
 from .errors import FairleadError
+from .outages import patiently
 from .values import Payload, draft
 
 log = logging.getLogger("fairlead_client")
@@ -57,7 +58,7 @@ class Subscription:
         self._connection = Connection(configured(socket))
         self._closed = threading.Event()
         self._reading = threading.Lock()  # held by whoever uses the connection
-        self._events: Iterator[Any] | None = self._open()
+        self._events: Iterator[Any] | None = patiently(self._open, configured(socket), repeatable=True)
 
     def __enter__(self) -> Subscription:
         return self

@@ -6,6 +6,7 @@ import time
 from collections import Counter
 
 import fairlead_client
+from celery import chord
 from celery.exceptions import TimeLimitExceeded, WorkerLostError
 from world import PATIENCE, World, long, until
 
@@ -174,3 +175,28 @@ class UnderLoad(World):
 
         dead, starts = self.survive(fault)
         self.assertEqual((dead, set(starts.values())), (set(), {1}))
+
+
+class Restarts(World):
+    def test_tasks_send_across_a_restart_and_run_once(self):
+        for pool in ("prefork", "threads"):
+            worker = self.worker(f"-P {pool} -c 3", task_publish_retry=False)
+            parent = self.send("early", f"parent {pool}", gate=pool, child={"args": [f"child {pool}"]})
+            retried = self.send("early", f"retried {pool}", gate=pool, retries=1)
+            header = [self.app.signature("early", [f"header {pool}"], {"gate": pool})]
+            body = chord(header, self.app.signature("early", [f"body {pool}"], immutable=True), app=self.app).delay()
+            for label in ("parent", "retried", "header"):
+                self.starts(1, f"{label} {pool}")
+            self.assertEqual(self.agent.stop(), 0)
+            self.open(pool)
+            until("the tasks send", lambda pool=pool: self.notes("end", f"parent {pool}") and self.notes("end", f"header {pool}"))
+            self.start_agent()
+            self.assertEqual((retried.get(PATIENCE), body.get(PATIENCE)), (f"retried {pool}", f"body {pool}"))
+            self.assertEqual(self.ended(parent.get(PATIENCE)).state, "done")
+            self.drained()
+            runs = Counter(label.split()[0] for label in self.starts() if label.endswith(pool))
+            self.assertEqual(runs, {"parent": 1, "child": 1, "retried": 2, "header": 1, "body": 1})
+            failed = self.ended(self.send("early", "failed", account="acme", then="no such order"))
+            self.assertEqual(worker.stop(), 0)
+            [line] = [line for line in worker.said().splitlines() if "> failed: " in line]
+            self.assertIn(f"{failed.seq} of celery, key 'acme', attempt 1, kind 'early', id '{failed.id}'> failed: ValueError('no such order')", line)

@@ -59,6 +59,22 @@ class TestKills(Case):
         self.assertIsNone(self.running_worker.poll())
 
 
+class TestRestart(Case):
+    def test_a_task_enqueues_across_a_restart_and_runs_once(self):
+        agent = self.agent()
+        self.worker(TASKS=backend(enqueue_timeout=0))
+        result = tasks.gated_parent.enqueue()
+        self.until(self.notes, "the task has started")
+        agent.kill()
+        agent.wait()
+        self.open()
+        self.until(lambda: "enqueues" in self.notes(), "the task enqueues")
+        self.agent()
+        self.assertEqual(self.finished(result).status, "SUCCESSFUL")
+        self.until(lambda: len(list(jobs("default", state="done"))) == 2, "the child is done")
+        self.assertEqual(self.notes(), ["started", "enqueues", "child"])
+
+
 class TestDatabase(Case):
     def setUp(self):
         super().setUp()

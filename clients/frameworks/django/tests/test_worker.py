@@ -164,6 +164,16 @@ class TestAroundATask(Case):
         self.until(lambda: job("default", seq).state == "retrying", "it is put off")
         self.assertIn("shop.tasks.newer cannot be imported", self.text("worker.log"))
 
+    def test_a_failure_is_printed_although_logging_names_only_the_app(self):
+        self.agent()
+        worker = self.worker(LOGGING={"version": 1, "loggers": {"shop": {"level": "INFO"}}})
+        result = self.finished(tasks.fail.enqueue("value"))
+        worker.terminate()
+        worker.wait()
+        said = self.text("worker.log")
+        self.assertRegex(said, f"of default, key '', attempt 1, kind 'shop.tasks.fail', id '{result.id}'> failed: .*ValueError: no such order")
+        self.assertEqual((said.count("> failed: "), said.count("Traceback")), (1, 1))
+
     def test_a_stop_finishes_what_has_started(self):
         def pulls():
             return sum(capsule["pulls"] for capsule in json.loads(shared(None).call("GET", "/v1/status"))["capsules"])

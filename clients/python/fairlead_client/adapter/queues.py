@@ -6,11 +6,13 @@ import json
 import re
 import time
 from collections.abc import Iterable, Mapping
+from contextlib import nullcontext
 from functools import lru_cache
 from typing import Any, Callable, NamedTuple
 
 from ..connection import configured, queue_path, shared
 from ..errors import FairleadError
+from ..outages import on_behalf_of
 from ..publishing import Published, publish
 from ..values import MAX_KIND, Payload
 from .tenants import agent_key
@@ -95,7 +97,8 @@ class Queues:
         if known is not None and time.monotonic() < asked_at + REFRESH:
             return known
         try:
-            return self.check([theirs])[0]
+            with nullcontext() if known is None else on_behalf_of(None):  # a handler need not wait for what is known
+                return self.check([theirs])[0]
         except FairleadError as error:
             if known is None or error.code == "unknown_queue":
                 raise

@@ -12,6 +12,7 @@ from typing import Any, Callable, Protocol
 
 from kombu.transport import virtual
 
+from .. import failure_log, outages
 from ..errors import FairleadError
 from ..failure import MAX_REASON, cut
 from ..lookup import purge
@@ -23,7 +24,7 @@ from .inbox import Inbox
 from .listeners import Listener, is_broadcast, topic_for, topics_of
 from .outgoing import declaring_to_publish, sending, stop_declaring, store
 from .routes import Routes, destination
-from .running import TOKEN
+from .running import name_delivery
 from .tenants import TENANT, Call
 
 log = logging.getLogger("fairlead_client")
@@ -111,7 +112,8 @@ class Channel(virtual.Channel):
     def _count(self, queue: str) -> int:
         """Count without failing. Publishers declare queues too, and the queues of events and remote control are not the agent's."""
         try:
-            return int(self.options.queues.waiting(queue, create=False))
+            with outages.on_behalf_of(None):  # a task need not wait for a count
+                return int(self.options.queues.waiting(queue, create=False))
         except ValueError:  # no queue of the agent can have this name
             return 0
         except FairleadError as error:
@@ -226,8 +228,8 @@ class Channel(virtual.Channel):
         try:
             message = self._message(job)
         except (AttributeError, TypeError, ValueError) as problem:
-            log.error("%r is a dead letter: %s", job.message, problem)
-            job.settle("reject", reason=cut(str(problem), MAX_REASON))
+            failure_log.report(job.message, f"it is a dead letter: {problem}")  # an error, because Celery never sees it
+            job.feed.settle({"token": job.message.token, "result": "reject", "reason": cut(str(problem), MAX_REASON)})
             return False
         if self.owner is None or not job.message.revoked_reason:  # a worker has to report what became of a revoked task
             job.skip_if_late()
@@ -242,7 +244,8 @@ class Channel(virtual.Channel):
 
     def _message(self, job: Job) -> Any:
         envelope = read_envelope(job.message.data)
-        envelope["properties"]["delivery_tag"] = envelope["properties"][TOKEN] = job.message.token
+        envelope["properties"]["delivery_tag"] = job.message.token
+        name_delivery(job.message, envelope["properties"])
         if job.message.attempt > 1:
             envelope["properties"]["delivery_info"]["redelivered"] = True
         if job.message.key:  # the queue's key_from may have found it

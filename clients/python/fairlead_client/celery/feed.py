@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import logging
 import math
 import threading
 from collections import deque
@@ -9,7 +10,7 @@ from functools import partial
 from collections.abc import Sequence
 from typing import Callable, NamedTuple
 
-from .. import engine
+from .. import engine, failure_log
 from ..connection import configured
 from ..crew import Crew, skipped
 from ..driver import Driver
@@ -47,6 +48,9 @@ class Job:
         return self.message.token not in self.feed.jobs
 
     def settle(self, result: str, **fields: object) -> None:
+        """Settle the job, and log a failure. That is only a warning, because Celery reports the error itself."""
+        if (result in ("nack", "reject") or fields.get("cause") == "error") and not self.settled and not self.message.revoked_reason:
+            failure_log.report(self.message, str(fields["reason"]), logging.WARNING)
         self.feed.settle({"token": self.message.token, "result": result, **fields})
 
     def skip_if_late(self) -> None:

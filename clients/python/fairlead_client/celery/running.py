@@ -4,43 +4,60 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+import os
+import time
+from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from typing import Any
+from weakref import WeakValueDictionary
 
 from celery import signals
 
-from ..delivery import running_token
+from .. import outages
+from ..messages import Message, moment
+from ..outages import Running, running
+from ..watchdog import MIN_ABSENCE
 from .tenants import acting_for
 
 TOKEN = "fairlead_delivery"
 """The property of a message that has its delivery's token. Celery passes the properties to the pool, but not on to a retry."""
 
+AGENT = "fairlead_agent"
+"""The property that has the worker's socket, and the seconds without an agent after which the worker presumes the job lost."""
+
+# By token. A child process hears of no revocation, so it must not rely on a copy.
+_held: WeakValueDictionary[str, Running] = WeakValueDictionary()
+os.register_at_fork(after_in_child=_held.clear)
+
+
+def name_delivery(message: Message, properties: dict[str, Any]) -> None:
+    """Add a job's delivery to the properties of its task."""
+    lease = moment(message._delivery["deadline"]).timestamp() - time.time()
+    properties[TOKEN], properties[AGENT] = message.token, [message._running.socket, max(lease, MIN_ABSENCE)]
+    _held[message.token] = message._running
+
 
 @contextmanager
 def on_behalf_of(message: Any) -> Iterator[None]:
     """Give a task's tenant and delivery to what the worker itself sends for it."""
-    before = running_token.set(message.properties.get(TOKEN, ""))
-    try:
-        with acting_for(message.headers):
-            yield
-    finally:
-        running_token.reset(before)
+    with outages.on_behalf_of(_delivery_in(message.properties)), acting_for(message.headers):
+        yield
 
 
-def _token_of(task: Any) -> str:
-    """Return "" for a task that runs eagerly, which belongs to its caller's delivery, or that comes from another broker."""
-    return str((task.request.get("properties") or {}).get(TOKEN, ""))
+def _delivery_in(properties: Mapping[str, Any]) -> Running | None:
+    """Return None for a task that runs eagerly, which belongs to its caller's delivery, or that comes from another broker."""
+    token = properties.get(TOKEN)
+    return _held.get(token) or Running(token, *properties.get(AGENT, ("", 0))) if token else None
 
 
 def _on_prerun(task: Any, **_: Any) -> None:
-    if token := _token_of(task):
-        running_token.set(token)
+    if delivery := _delivery_in(task.request.get("properties") or {}):
+        running.set(delivery)
 
 
 def _on_postrun(task: Any, **_: Any) -> None:
-    if _token_of(task):
-        running_token.set("")
+    if TOKEN in (task.request.get("properties") or {}):
+        running.set(None)
 
 
 # Celery sends a task's retry, callbacks and chain between these signals. They are connected on import, before the pool forks.

@@ -14,6 +14,7 @@ from celery import bootsteps, signals
 from celery.exceptions import ImproperlyConfigured, WorkerShutdown
 from celery.platforms import EX_FAILURE
 
+from .. import failure_log
 from ..errors import FairleadError
 from ..failure import MAX_REASON, cut
 from . import startup
@@ -151,7 +152,7 @@ class Step(bootsteps.StartStopStep):
         elif job.message.attempt > 1 and any(attempt.is_of(job) for attempt in list(self._attempts)):
             job.give_back("an earlier attempt still runs in this worker", STILL_RUNS)
         elif (unknown := self._unknown_task(message)) and (delay := delay_in_grace(job.message, self._channel.options.socket)):
-            log.warning("%r waits for a worker that knows its task: %s", job.message, unknown)
+            failure_log.report(job.message, f"it waits for a worker that knows its task: {unknown}", logging.WARNING, cause="unknown_kind")
             job.give_back(cut(unknown, MAX_REASON), delay, cause="unknown_kind")
         return not job.settled
 

@@ -24,7 +24,7 @@ from django.utils.json import normalize_json
 from ..adapter import tenants
 from ..errors import FairleadError, Reject, RetryAfter
 from ..messages import Message
-from ..outcome import requested, with_cause
+from ..outcome import LOGGED, requested, with_cause
 from ..steps import run_handler
 from . import plans, results
 from .backend import Backend
@@ -56,7 +56,6 @@ class Runner:
         try:
             envelope = Envelope.read(message.json())
         except ValueError as problem:
-            log.error("%r is not a Django task: %s", message, problem)
             raise Reject(f"this job is not a Django task: {problem}") from None
         # What fails before the task starts is retried: during a deploy, another worker may know the task already.
         try:
@@ -99,16 +98,18 @@ class Runner:
             raise problem
         timed_out = message.revoked_reason == "timeout"
         retried = timed_out or verdict == "RetryAfter" and message.revoked_reason != "cancelled"
-        if not retried or message.attempt == message.max_attempts:
+        final = not retried or message.attempt == message.max_attempts
+        if final:
             lines = traceback.format_exception(type(problem), problem, problem.__traceback__)
             result.errors.append(TaskError(exception_class_path=results.class_path(type(problem)), traceback="".join(lines)))
             self._finish(result, TaskResultStatus.FAILED)
         if timed_out:  # the queue's backoff applies
             raise problem
         reason = results.reason(problem)
-        if retried:
-            raise RetryAfter(delay, reason) from None
-        raise (Reject(reason) if verdict else with_cause(Reject(reason), "error")) from None
+        outcome = RetryAfter(delay, reason) if retried else Reject(reason) if verdict else with_cause(Reject(reason), "error")
+        if final:
+            vars(outcome)[LOGGED] = True  # an error tracker would get it twice
+        raise outcome from None
 
     def _finish(self, result: TaskResult, status: TaskResultStatus) -> None:
         results.update(result, status=status, finished_at=timezone.now())

@@ -56,6 +56,13 @@ def gated(value, gate="open", **_):
 
 
 @task
+def gated_parent():
+    gated.call("started")
+    note("ran", "enqueues")
+    echo.enqueue("child")
+
+
+@task
 def fragile():
     if getattr(settings, "SICK", False):
         raise ConnectionError("no database")

@@ -96,7 +96,11 @@ def _queue_names(backend: Backend, given: list[str] | None) -> list[str]:
 
 def _log_tasks(verbosity: int) -> None:
     """Print what Django logs about tasks. Its default logging does so only with DEBUG, and would hide every failure."""
-    if not settings.LOGGING and not settings.DEBUG and not logging.getLogger().handlers:
+    named = (settings.LOGGING or {}).get("loggers", {})
+    for name in ("django.tasks", "fairlead_client"):  # LOGGING turns off the existing loggers that it does not name
+        logging.getLogger(name).disabled = False
+    has_handlers = any(named.get(name, {}).get("handlers") is not None for name in ("django", "django.tasks"))
+    if not has_handlers and not settings.DEBUG and not logging.getLogger().handlers:
         handler = logging.StreamHandler()
         handler.setLevel(logging.INFO if verbosity else logging.WARNING)
         handler.setFormatter(logging.Formatter("%(asctime)s %(levelname)s %(message)s"))

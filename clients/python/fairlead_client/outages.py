@@ -1,0 +1,107 @@
+"""Inside a handler, a call waits through an outage of the agent. Otherwise its job would fail, and repeat all that it has done."""
+
+from __future__ import annotations
+
+import math
+import socket
+import time
+from collections.abc import Iterator
+from contextlib import contextmanager
+from contextvars import ContextVar
+from typing import Callable, TypeVar
+
+from .discovery import discover
+from .errors import FairleadError
+
+T = TypeVar("T")
+
+FIRST_RETRY, LONGEST_RETRY = 0.05, 1.0  # seconds between the attempts of a call
+
+MAX_UNANSWERED = 3
+"""How often a call is repeated after the agent has failed to answer it. The call itself may be the reason, as when it is too large."""
+
+PROBE_TIMEOUT = 1.0  # seconds
+
+
+class Running:
+    """A delivery, as the calls of its handler see it. It has no payload, because copies of the handler's context can outlive the job."""
+
+    def __init__(self, token: str, socket: str = "", patience: float = math.inf) -> None:
+        self.token = token
+        self.socket = socket  #: the path of its worker's agent; "" is looked up
+        self.patience = patience  #: seconds that a call waits, in a process that is not told of a revocation
+        self.over = False  #: the job is revoked, or its handler has ended
+
+
+running: ContextVar[Running | None] = ContextVar("fairlead_delivery", default=None)
+
+
+class Outage:
+    """Decides whether one call on the socket ``path`` is made again. A ``repeatable`` call does no harm if it takes effect twice."""
+
+    def __init__(self, path: str, *, repeatable: bool) -> None:
+        self._job = running.get()
+        self._path = path
+        self._repeatable = repeatable
+        self._began = time.monotonic()
+        self._unanswered = 0
+        self._own_agent_answered = False
+
+    def outlasts(self, error: FairleadError) -> bool:
+        """Report whether the call should be made again after this error."""
+        if self._job is None or self._job.over:
+            return False
+        if time.monotonic() - self._began > self._job.patience:
+            self._job.over = True
+            return False
+        if error.code == "outcome_unknown":
+            self._unanswered += 1
+            return (self._repeatable or error._unread) and self._unanswered <= MAX_UNANSWERED
+        return _is_absent(error) and not self._is_elsewhere(self._job.socket)
+
+    def _is_elsewhere(self, own: str) -> bool:
+        """Report whether the worker's own agent was there before and after a call to another socket, which may never get an agent."""
+        before, self._own_agent_answered = self._own_agent_answered, self._path != own and _accepts(own or discover())
+        return before and self._own_agent_answered
+
+
+def repeat(call: Callable[[], T], outlasts: Callable[[FairleadError], bool]) -> T:
+    """Make a call, and make it again for as long as ``outlasts`` accepts its errors."""
+    delay, unknown = FIRST_RETRY, None
+    while True:
+        try:
+            return call()
+        except FairleadError as error:
+            if not outlasts(error):
+                if unknown and _is_absent(error):  # that error promises that nothing was done
+                    raise unknown from None
+                raise
+            if error.code == "outcome_unknown" and not error._unread:
+                unknown = error
+        time.sleep(delay)
+        delay = min(2 * delay, LONGEST_RETRY)
+
+
+def patiently(call: Callable[[], T], path: str, *, repeatable: bool) -> T:
+    """Make a call on the socket ``path``. Inside a handler, repeat it as :class:`Outage` decides."""
+    return call() if running.get() is None else repeat(call, Outage(path, repeatable=repeatable).outlasts)
+
+
+@contextmanager
+def on_behalf_of(job: Running | None) -> Iterator[None]:
+    """Make the calls in a ``with`` block as those of a job's handler. With None, they fail at once, as outside a handler."""
+    before = running.set(job)
+    try:
+        yield
+    finally:
+        running.reset(before)
+
+
+def _is_absent(error: FairleadError) -> bool:
+    return error.code == "no_agent" or error.status == 503
+
+
+def _accepts(path: str) -> bool:
+    with socket.socket(socket.AF_UNIX) as probe:
+        probe.settimeout(PROBE_TIMEOUT)
+        return probe.connect_ex(path) == 0

@@ -1,0 +1,86 @@
+"""The calls of a handler during an outage. clients/conformance restarts a real agent."""
+
+import socket
+import tempfile
+import threading
+from contextvars import copy_context
+from unittest import mock
+
+from fairlead_client import FairleadError, Worker, publish, wait
+from fairlead_client.outages import MAX_UNANSWERED, Running, on_behalf_of
+from test_worker import PATIENCE, Case
+
+STORED = b'{"queue":"q","priority":0,"key":"","seq":7,"duplicate":false}'
+
+
+def store(connection):
+    connection.recv(65536)
+    connection.sendall(b"HTTP/1.1 201 Created\r\nConnection: close\r\nContent-Length: %d\r\n\r\n%s" % (len(STORED), STORED))
+
+
+def ignore(connection):
+    connection.recv(1, socket.MSG_PEEK)
+
+
+def swallow(connection):
+    connection.recv(65536)
+
+
+class TestOutages(Case):
+    def setUp(self):
+        folder = tempfile.TemporaryDirectory()
+        self.addCleanup(folder.cleanup)
+        self.path = f"{folder.name}/agent.sock"
+
+    def serve(self, *steps):
+        """Give each connection to the next step. The socket is gone before the last connection ends."""
+        listener = socket.create_server(self.path, family=socket.AF_UNIX)
+        listener.settimeout(PATIENCE)
+        left = list(steps)
+
+        def accept():
+            while left:
+                with listener.accept()[0] as connection:
+                    step = left.pop(0)
+                    if not left:
+                        listener.close()
+                    step(connection)
+
+        thread = threading.Thread(target=accept)
+        thread.start()
+        self.addCleanup(thread.join)
+        return left
+
+    def code(self, call, **options):
+        with self.assertRaises(FairleadError) as raised:
+            call("q", socket=self.path, **options)
+        return raised.exception.code
+
+    def test_a_request_that_the_agent_has_not_read_is_repeated_only_in_a_handler(self):
+        self.serve(ignore, ignore, store)
+        self.assertEqual(self.code(publish), "outcome_unknown")
+        with on_behalf_of(Running("token", self.path)):
+            self.assertEqual(publish("q", socket=self.path).seq, 7)
+
+    def test_a_lost_answer_is_repeated_only_for_a_duplicate_and_not_for_ever(self):
+        unsafe = [{}, {"id": "a", "dedup": "none"}, {"id": "a", "dedup": "unfinished"}, {"id": "a", "replace": True}]
+        left = self.serve(*[swallow] * (len(unsafe) + 1 + MAX_UNANSWERED))
+        with on_behalf_of(Running("token", self.path)):
+            for options, remaining in zip([{"id": "a"}, *unsafe], range(len(unsafe), -1, -1)):
+                self.assertEqual((self.code(publish, **options), len(left)), ("outcome_unknown", remaining))
+
+    def test_a_wait_that_is_given_up_does_not_hide_a_lost_answer(self):
+        self.serve(swallow)
+        with on_behalf_of(Running("token", self.path, patience=0.2)):
+            self.assertEqual([self.code(publish, id="a"), self.code(publish, id="b")], ["outcome_unknown", "no_agent"])
+
+    def test_the_timeout_of_a_wait_applies(self):
+        with on_behalf_of(Running("token", self.path)), self.assertLogs("fairlead_client"):
+            self.assertEqual(self.code(wait, seq=1, timeout=0.1), "no_agent")
+
+    def test_a_context_that_outlives_its_handler_does_not_wait(self):
+        agent, contexts = self.agent(), []
+        publish("q")
+        agent.work(Worker("q", lambda _: contexts.append(copy_context())))
+        with mock.patch("fairlead_client.outages.time.sleep", side_effect=AssertionError("it waits")):
+            self.assertEqual(contexts[0].run(self.code, publish), "no_agent")
