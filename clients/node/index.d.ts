@@ -42,7 +42,7 @@ export interface Message {
   lock?: string;
   /** How many jobs may hold that lock. */
   lockLimit?: number;
-  /** The job is given up when this attempt fails; 0 is never. */
+  /** The job is given up when this attempt fails; 0 is never. In a definition's handler, it includes that definition's limit. */
   maxAttempts: number;
   /** How often it was snoozed. */
   snoozes: number;
@@ -174,7 +174,8 @@ export interface WorkOptions {
   /** The agent's address. Default: `FAIRLEAD_SOCKET`, else `unix:///run/fairlead/agent.sock`, else that of `fairlead run --dev`. */
   socket?: string;
   /**
-   * Is told what a handler threw, with its message; and, without one, that the agent is away or has trouble. Default: prints to stderr.
+   * Is told of each failed attempt, with its message: what the handler threw, including a Reject or a RetryAfter, or why the job was revoked.
+   * It runs in the handler's async context. Without a message, it is told that the agent is away or has trouble. Default: prints to stderr.
    */
   onError?: (error: unknown, message?: Message) => void;
 }

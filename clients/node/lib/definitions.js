@@ -103,6 +103,7 @@ async function write(schema, value, refuse, name) {
 
 /** @type {(schema: Schema | undefined, message: import('../index.js').Message) => Promise<any>} */
 function readPayload(schema, message) {
+  if (message.data.length === 0) return readEmpty(schema);
   let value;
   try {
     value = message.json();
@@ -110,6 +111,16 @@ function readPayload(schema, message) {
     throw rejectPayload(`the payload is not JSON: ${/** @type {Error} */ (error).message}`);
   }
   return validate(schema, value, (problem) => rejectPayload(invalidPayload(problem).message));
+}
+
+/**
+ * Returns the payload of a job that has none, such as a schedule's tick: null, or else an object with its defaults.
+ * @type {(schema: Schema | undefined) => Promise<any>}
+ */
+function readEmpty(schema) {
+  /** @type {(value: unknown) => Promise<any>} */
+  const read = (value) => validate(schema, value, (problem) => rejectPayload(invalidPayload(`it is empty, which reads as {}: ${problem}`).message));
+  return read(null).catch(() => read({}));
 }
 
 /** @type {(schema: Schema | undefined, kind: string, job: import('../index.js').Job) => Promise<any>} */

@@ -29,19 +29,19 @@ const title = (problem) => (isError(problem) || typeof problem === 'string' ? `$
 const members = (problem) => (problem?.name === 'AggregateError' && Array.isArray(problem.errors) ? problem.errors : []);
 
 /**
- * Returns an error's text and frames, followed by those of its causes.
- * @type {(problem: unknown) => string}
+ * Returns an error's text and frames, followed by those of its causes. A given `text` replaces the error's own, and is kept whole.
+ * @type {(problem: unknown, text?: string) => string}
  */
-function describe(problem) {
+function describe(problem, text) {
   const lines = frames(problem);
   for (const [cause, relation] of causes(problem)) {
     lines.push({ rank: TITLE, depth: 0, text: cut(`${relation} ${title(cause)}`, MAX_PART) }, ...frames(cause));
   }
-  if (lines.length === 0) return cut(title(problem));
-  const head = cut(title(problem), MAX_SUMMARY);
+  if (lines.length === 0) return text ?? cut(title(problem));
+  const head = text ?? cut(title(problem), MAX_SUMMARY);
   let room = MAX_REASON - Buffer.byteLength(head);
-  const kept = new Set(lines.toSorted((a, b) => a.rank - b.rank || a.depth - b.depth).filter(({ text }) => (room -= Buffer.byteLength(text) + 1) >= 0));
-  return [head, ...lines.filter((line) => kept.has(line)).map(({ text }) => text)].join('\n');
+  const kept = new Set(lines.toSorted((a, b) => a.rank - b.rank || a.depth - b.depth).filter((line) => (room -= Buffer.byteLength(line.text) + 1) >= 0));
+  return [head, ...lines.filter((line) => kept.has(line)).map((line) => line.text)].join('\n');
 }
 
 /** Returns the first causes and the last, which is the root. @type {(problem: unknown) => [unknown, string][]} */

@@ -2,12 +2,14 @@
 // Finding, awaiting, cancelling and purging jobs.
 const { performance, sleep } = require('./clock.js');
 const { FairleadError } = require('./errors.js');
-const { call, duration, pathOf, pools, queuePath } = require('./socket.js');
+const { call, outage } = require('./outages.js');
+const { call: callOnce, duration, pathOf, pools, queuePath } = require('./socket.js');
 const { bytesOf, milliseconds, refuseOptions, text, trimId } = require('./values.js');
 const { ask } = require('./waits.js');
 
 /** @typedef {import('../index.js').Job} Job */
 /** @typedef {Record<string, string>} Query */
+/** @typedef {{ socket?: string, signal?: AbortSignal, send?: typeof call }} Route a wait sends once, because it has its own timeout */
 
 const ENDED = new Set(['done', 'dead', 'cancelled', 'expired', 'evicted', 'purged', 'replaced']);
 const LONGEST_REQUEST = 45_000; // ms: less than a connection's patience
@@ -17,7 +19,7 @@ const SHORTEST_ROUND = 500; // ms between requests that come back early
 async function job(queue, ref, { payload, socket, ...unknown } = {}) {
   refuseOptions('job', unknown);
   const named = reference(queue, ref);
-  return matching(named, readJob(await lookUp(queue, { ...selector(named), ...given({ payload: payload || undefined }) }, socket)));
+  return matching(named, readJob(await lookUp(queue, { ...selector(named), ...given({ payload: payload || undefined }) }, { socket })));
 }
 
 /** @type {typeof import('../index.js').jobs} */
@@ -25,7 +27,7 @@ async function* jobs(queue, { state, key, id, kind, payload, socket, ...unknown 
   refuseOptions('jobs', unknown);
   const query = given({ state, key, id, kind, payload: payload || undefined });
   do {
-    const page = await get(queue, query, socket);
+    const page = await get(queue, query, { socket });
     yield* page.jobs.map(readJob);
     query.after = page.next;
   } while (query.after);
@@ -40,6 +42,7 @@ async function wait(queue, ref, { timeout, signal, socket, ...unknown } = {}) {
   /** @type {Job | undefined} */
   let found;
   let failure;
+  const outlasts = outage(pathOf(socket), 'always');
   do {
     const asked = performance.now();
     // The first round only finds the job, so that later ones stay with it.
@@ -47,12 +50,12 @@ async function wait(queue, ref, { timeout, signal, socket, ...unknown } = {}) {
     const query = selector(named);
     const round = first ? query : { ...query, wait: duration(Math.max(Math.min(end - asked, LONGEST_REQUEST), 0)) };
     try {
-      found = matching(named, readJob(await ask(queue, round, { socket, signal }, () => lookUp(queue, round, socket, signal))));
+      found = matching(named, readJob(await ask(queue, round, { socket, signal }, () => lookUp(queue, round, { socket, signal, send: callOnce }))));
       if (first) named = selector(reference(queue, found));
       failure = undefined;
     } catch (error) {
       if (!(error instanceof FairleadError) || signal?.aborted || error.code === 'forbidden' || Number(error.status) < 500) throw error;
-      if (first && error.code !== 'overloaded') throw error;
+      if (first && error.code !== 'overloaded' && !await outlasts(error)) throw error;
       if (!failure) console.error(`fairlead: ${error.message}; still waiting for job ${query.seq ?? query.id} of ${queue}`);
       failure = error;
     }
@@ -121,20 +124,20 @@ function matching({ seq, id, key }, found) {
   throw unknownJob(`queue ${found.queue} has no job ${seq} with this key and id`);
 }
 
-/** @type {(queue: string, query: Query, socket?: string, signal?: AbortSignal) => Promise<any>} */
-async function get(queue, { seq, ...query }, socket, signal) {
+/** @type {(queue: string, query: Query, route: Route) => Promise<any>} */
+async function get(queue, { seq, ...query }, { socket, signal, send = call }) {
   const path = `${queuePath(queue)}/jobs${seq ? `/${seq}` : ''}?${new URLSearchParams(query)}`;
   try {
-    return JSON.parse(await call(pathOf(socket), { pool: query.wait ? pools.work : pools.publish, path, signal }));
+    return JSON.parse(await send(pathOf(socket), { pool: query.wait ? pools.work : pools.publish, path, signal }));
   } catch (error) {
     signal?.throwIfAborted();
     throw error;
   }
 }
 
-/** @type {(queue: string, query: Query, socket?: string, signal?: AbortSignal) => Promise<any>} */
-async function lookUp(queue, query, socket, signal) {
-  const answer = await get(queue, query, socket, signal);
+/** @type {(queue: string, query: Query, route: Route) => Promise<any>} */
+async function lookUp(queue, query, route) {
+  const answer = await get(queue, query, route);
   const found = query.seq ? answer : answer.jobs[0];
   if (found) return found;
   throw unknownJob(`no job has the id ${JSON.stringify(query.id)}: ${answer.note ?? 'check the id and the key'}`);

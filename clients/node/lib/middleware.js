@@ -1,9 +1,11 @@
 'use strict';
 // Middleware: functions that a worker calls around each job.
 const { builtin } = require('./builtin.js');
+const { AsyncResource } = builtin('node:async_hooks');
 const { types } = builtin('node:util');
 const { Handled } = require('./handled.js');
 const { Message } = require('./message.js');
+const { running } = require('./outages.js');
 
 /** @typedef {import('../index.js').Handler} Handler */
 /** @typedef {import('../index.js').Middleware} Middleware */
@@ -47,6 +49,8 @@ function wrap(inner, layer) {
     /** @type {Handled | undefined} */
     let last;
     const next = () => {
+      const job = running.getStore();
+      if (job?.token === message.token) job.scope = new AsyncResource('fairlead.Middleware'); // where an error tracker finds the job's user
       last = new Handled((resolve) => resolve(inner(message, context)));
       Promise.prototype.then.call(last, undefined, () => {}); // a rejection is awaited below, and must not end the process before that
       return last;

@@ -1,7 +1,8 @@
 'use strict';
 // Assigning plans to tenants, through the admin socket.
 const { FairleadError } = require('./errors.js');
-const { call, pathOf, pools, queuePath } = require('./socket.js');
+const { call } = require('./outages.js');
+const { pathOf, pools, queuePath } = require('./socket.js');
 const { refuseOptions, text } = require('./values.js');
 
 /** @type {typeof import('../index.js').setPlan} */
@@ -15,7 +16,7 @@ async function setPlan(key, plan, { queue, adminSocket = process.env.FAIRLEAD_AD
   const all = queue === undefined || queue === null;
   const path = `${all ? '/v1' : queuePath(queue)}/keys/${encodeURIComponent(text(key, 'key'))}/plan`;
   const change = plan === null ? { method: 'DELETE' } : { method: 'PUT', body: JSON.stringify({ plan }) };
-  const answer = JSON.parse(await call(socket, { pool: pools.publish, path, ...change }).catch((error) => { throw explain(error, socket); }));
+  const answer = JSON.parse(await call(socket, { pool: pools.publish, path, ...change }, 'always').catch((error) => { throw explain(error, socket); }));
   return all ? answer.queues ?? [] : [answer.queue];
 }
 

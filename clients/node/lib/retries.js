@@ -3,6 +3,7 @@
 const { builtin } = require('./builtin.js');
 const { inspect } = builtin('node:util');
 const { Reject, RetryAfter } = require('./errors.js');
+const { log } = require('./log.js');
 const { refuseOptions } = require('./values.js');
 const { verdict } = require('./verdict.js');
 
@@ -11,6 +12,9 @@ const { verdict } = require('./verdict.js');
 /** @typedef {{ maxAttempts: number, backoff: number[] }} Policy */
 
 const POLICY = Symbol.for('fairlead.retry'); // the same in every copy of the package
+
+/** @type {Set<string>} */
+const warned = new Set();
 
 /**
  * Checks the option `retry` of a job definition.
@@ -24,9 +28,24 @@ function readRetry(retry) {
   return { maxAttempts, backoff: [backoff].flat().map((delay) => new RetryAfter(delay ?? NaN).delay) };
 }
 
-/** @type {(message: Message, policy: Policy) => void} */
+/**
+ * Gives a message the policy of its definition, and that policy's limit of attempts.
+ * @type {(message: Message, policy: Policy) => void}
+ */
 function setRetry(message, policy) {
-  Object.defineProperty(message, POLICY, { value: policy, configurable: true });
+  const allowed = Reflect.get(message, POLICY)?.allowed ?? message.maxAttempts; // middleware may call the handler again
+  Object.defineProperty(message, POLICY, { value: { ...policy, allowed }, configurable: true });
+  if (allowed > 0 && allowed < policy.maxAttempts) {
+    warnOnce(`the definition of "${message.kind}" asks for ${policy.maxAttempts} attempts, but queue ${message.queue} allows ${allowed}: raise its retry.max_attempts in the agent's configuration`);
+  } else if (policy.maxAttempts > 0) {
+    Reflect.set(message, 'maxAttempts', Math.max(policy.maxAttempts, message.attempt)); // a timeout or a crash can have used the last one
+  }
+}
+
+/** @type {(text: string) => void} */
+function warnOnce(text) {
+  if (!warned.has(text)) log('fairlead:', text);
+  warned.add(text);
 }
 
 /**
@@ -35,12 +54,12 @@ function setRetry(message, policy) {
  * @type {(message: Message, outcome: Verdict) => Verdict}
  */
 function applyRetry(message, outcome) {
-  /** @type {Policy | undefined} */
+  /** @type {Policy & { allowed?: number } | undefined} `allowed` is the queue's limit */
   const policy = Reflect.get(message, POLICY);
   /** @type {(limit: number) => boolean} */
   const reached = (limit) => limit > 0 && message.attempt >= limit;
-  if (!policy || outcome.result !== 'nack' || reached(message.maxAttempts)) return outcome;
-  if (reached(policy.maxAttempts)) return verdict(new Reject(outcome.reason));
+  if (!policy || outcome.result !== 'nack' || reached(policy.allowed ?? message.maxAttempts)) return outcome;
+  if (reached(policy.maxAttempts)) return { ...verdict(new Reject(outcome.reason)), cause: outcome.cause ?? 'error' };
   const delay = policy.backoff[message.attempt - 1] ?? policy.backoff.at(-1);
   return outcome.delay || delay === undefined ? outcome : verdict(new RetryAfter(delay, outcome.reason));
 }

@@ -4,12 +4,13 @@
 const { builtin } = require('./builtin.js');
 const { AsyncResource } = builtin('node:async_hooks');
 const { setMaxListeners } = builtin('node:events');
-const { runningToken } = require('./delivery.js');
 const { performance, setImmediate, unixNow } = require('./clock.js');
 const { FairleadError } = require('./errors.js');
+const { FailureLog } = require('./failure-log.js');
 const { frames } = require('./frames.js');
 const { log } = require('./log.js');
 const { Message } = require('./message.js');
+const { running } = require('./outages.js');
 const { StepStore } = require('./step-store.js');
 const { verdict } = require('./verdict.js');
 
@@ -30,6 +31,7 @@ const STALE_SHARE = 0.1;
  * @property {AbortController} controller
  * @property {string} revoked why, or ''
  * @property {import('node:async_hooks').AsyncResource} scope
+ * @property {import('./outages.js').Running} job
  * @property {number} received
  * @property {boolean} canSnooze
  */
@@ -50,6 +52,7 @@ class Runner {
   #finish = () => {};
   /** The async context in which work() was called. Each job starts from it, whatever earlier jobs have entered. */
   #home = new AsyncResource('fairlead.Worker');
+  #log = new FailureLog();
   #port;
   #acks;
   #handler;
@@ -68,7 +71,7 @@ class Runner {
     this.#port = port;
     this.#acks = acks;
     this.#handler = handler;
-    this.#onError = onError ?? print;
+    this.#onError = onError ?? ((problem, message) => this.#log.print(problem, message));
   }
 
   /** Resolves after stop, when all is settled. */
@@ -79,6 +82,7 @@ class Runner {
     this.#port.close();
     this.#returned = true;
     for (const token of this.#tasks.keys()) this.revoke(token, 'expired');
+    this.#log.flush();
     if (problem) throw revive(problem);
   }
 
@@ -103,7 +107,8 @@ class Runner {
       const message = /** @type {Delivery} */ (new Message(delivery, data, reporter));
       const scope = this.#home.runInAsyncScope(() => new AsyncResource('fairlead.Job'));
       const [position, controller] = [this.#newest.length, new AbortController()];
-      const task = { token: delivery.token, position, message, controller, revoked: '', scope, received, canSnooze: 'snoozes' in delivery };
+      const job = { token: delivery.token, socket: this.#socket, over: false };
+      const task = { token: delivery.token, position, message, controller, revoked: '', scope, job, received, canSnooze: 'snoozes' in delivery };
       this.#tasks.set(task.token, task);
       this.#newest.push(task);
       this.#unstarted.push(task);
@@ -116,7 +121,11 @@ class Runner {
     const task = this.#tasks.get(token);
     if (!task || task.revoked) return;
     task.revoked = code;
-    task.scope.runInAsyncScope(() => task.controller.abort(new FairleadError(code, `message ${task.message.seq} of ${task.message.queue} was revoked: ${code}`)));
+    task.job.over = true;
+    const problem = new FairleadError(code, `message ${task.message.seq} of ${task.message.queue} was revoked: ${code}`);
+    problem.stack = `${problem}`; // its frames are only this package's
+    task.scope.runInAsyncScope(() => task.controller.abort(problem));
+    if (code !== 'cancelled' && code !== 'already_settled') this.#report(task, problem);
   }
 
   /** Answers after the next turn, in which revoked jobs that never started are settled. */
@@ -170,7 +179,7 @@ class Runner {
     /** @type {import('./steps.js').Failure | undefined} */
     let failure;
     try {
-      await runningToken.run(message.token, handler, message, contextOf(task.controller));
+      await running.run(task.job, handler, message, contextOf(task.controller));
     } catch (error) {
       failure = { error };
     }
@@ -182,11 +191,16 @@ class Runner {
     } catch (problem) {
       const outcome = verdict(problem);
       this.#end(task, Message.completeVerdict(message, problem, outcome));
-      // A RetryAfter is a decision and no failure, unless it has used up the attempts.
-      const failed = outcome.result === 'nack' && (!outcome.delay || message.attempt === message.maxAttempts);
-      return failed && !task.revoked ? this.#tell(problem ?? new Error(`${problem}`), message) : undefined;
+      // A revocation has been reported already.
+      return outcome.result !== 'snooze' && !task.revoked ? this.#report(task, problem ?? new Error(`${problem}`)) : undefined;
     }
   }
+
+  /**
+   * Reports a failed attempt inside the context in which its handler was called.
+   * @type {(task: Task, problem: unknown) => Promise<void>}
+   */
+  #report({ job, scope, message }, problem) { return (job.scope ?? scope).runInAsyncScope(() => this.#tell(problem, message)); }
 
   /** @type {(token: string) => import('./steps.js').Host} */
   #stepHost(token) {
@@ -207,10 +221,11 @@ class Runner {
   #end(task, outcome) {
     const { token, position, message } = task;
     this.#tasks.delete(token);
+    task.job.over = true;
     const cost = Message.correctedCost(message);
-    const plainAck = outcome.result === 'ack' && !outcome.output && !outcome.output_dropped && cost === undefined;
+    const plainAck = outcome.result === 'ack' && !outcome.output && !outcome.output_dropped && cost === undefined && !task.revoked;
     const shared = plainAck && this.#newest[position] === task && this.#acks.add(position);
-    if (!shared) this.#port.postMessage(plainAck ? token : ['end', { token, cost, ...outcome }]); // a string is much cheaper to post
+    if (!shared) this.#port.postMessage(plainAck ? token : ['end', { token, cost, ...outcome }, Boolean(task.revoked)]); // a string is much cheaper to post
     this.#freed++;
     this.#schedule();
   }
@@ -223,7 +238,7 @@ class Runner {
     try {
       await this.#onError(problem, message);
     } catch (mistake) {
-      print(problem, message);
+      this.#log.print(problem, message);
       log('fairlead: onError failed:', mistake);
     }
   }
@@ -240,11 +255,5 @@ const contextOf = (controller) => ({
 
 /** @type {(problem: Problem) => FairleadError} */
 const revive = (problem) => new FairleadError(problem.code, problem.message, problem);
-
-/** @type {(problem: any, message?: import('../index.js').Message) => void} */
-function print(problem, message) {
-  if (message) log(`fairlead: ${message.queue} ${message.seq}, attempt ${message.attempt}:`, problem);
-  else log('fairlead:', problem.message);
-}
 
 module.exports = { Runner };

@@ -2,7 +2,8 @@
 // Schedules: jobs that the agent publishes again and again.
 const { FairleadError } = require('./errors.js');
 const { draft, requestHeaders } = require('./publish.js');
-const { call, pathOf, pools, queuePath } = require('./socket.js');
+const { call } = require('./outages.js');
+const { pathOf, pools, queuePath } = require('./socket.js');
 const { refuseOptions, span, text } = require('./values.js');
 
 /** @type {typeof import('../index.js').schedule} */

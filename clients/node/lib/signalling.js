@@ -3,7 +3,8 @@
 const { FairleadError } = require('./errors.js');
 const { encode, readable } = require('./json.js');
 const { job, reference } = require('./lookup.js');
-const { call, pathOf, pools, queuePath } = require('./socket.js');
+const { call } = require('./outages.js');
+const { pathOf, pools, queuePath } = require('./socket.js');
 const { MAX_STEP_VALUE } = require('./steps.js');
 
 /** @type {typeof import('../index.js').signal} */
@@ -20,7 +21,7 @@ async function signal(queue, name, value = true, to = {}) {
     delete named.id;
   }
   const path = `${queuePath(queue)}/signals/${encodeURIComponent(name)}?${new URLSearchParams(named)}`;
-  return JSON.parse(await call(pathOf(socket), { pool: pools.publish, method: 'POST', path, body }));
+  return JSON.parse(await call(pathOf(socket), { pool: pools.publish, method: 'POST', path, body }, 'always'));
 }
 
 module.exports = { signal };

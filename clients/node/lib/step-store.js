@@ -1,11 +1,9 @@
 'use strict';
 // The requests about the steps of one delivery.
-const { sleep } = require('./clock.js');
 const { FairleadError, Reject } = require('./errors.js');
+const { repeat } = require('./outages.js');
 const { call, pools } = require('./socket.js');
 
-const FIRST_BACKOFF = 50; // ms before a request is repeated; it doubles up to MAX_BACKOFF
-const MAX_BACKOFF = 500;
 const GIVE_WAY_TIMEOUT = 2000; // ms
 
 class StepStore {
@@ -91,15 +89,12 @@ class StepStore {
    * @type {(step: string, request: { method?: string, path: string, body?: string, headers?: object }) => Promise<string>}
    */
   async #send(step, request) {
-    for (let backoff = FIRST_BACKOFF; ; backoff = Math.min(2 * backoff, MAX_BACKOFF)) {
-      try {
-        return `${await call(this.#socket, { ...request, pool: pools.publish, signal: this.#revoked })}`;
-      } catch (error) {
-        this.#revoked.throwIfAborted();
-        if (!(error instanceof FairleadError)) throw error;
-        if (!isOutage(error)) throw explain(step, error);
-      }
-      await sleep(backoff * (1 + Math.random()) / 2);
+    const send = () => call(this.#socket, { ...request, pool: pools.publish, signal: this.#revoked });
+    try {
+      return `${await repeat(send, (error) => isOutage(error) && !this.#revoked.aborted)}`;
+    } catch (error) {
+      this.#revoked.throwIfAborted();
+      throw error instanceof FairleadError ? explain(step, error) : error;
     }
   }
 }

@@ -2,7 +2,8 @@
 // Broadcasts, which nothing stores.
 const { sleep } = require('./clock.js');
 const { payload } = require('./publish.js');
-const { call, lines, open, pathOf, pools } = require('./socket.js');
+const { call, outage, repeat } = require('./outages.js');
+const { lines, open, pathOf, pools } = require('./socket.js');
 const { bytesOf, refuseOptions, text } = require('./values.js');
 
 const RECONNECT_PAUSE = 250; // ms
@@ -29,7 +30,7 @@ async function subscribe(topic, { socket, ...unknown } = {}) {
   const closing = new AbortController();
   const { signal } = closing;
   const connect = () => open(address, { path, signal, body: undefined, sent: undefined }); // its head comes with the confirmation
-  let answer = await connect();
+  let answer = await repeat(connect, outage(address, 'always'));
   /** @returns {AsyncGenerator<import('../index.js').Broadcast>} */
   async function* broadcasts() {
     let dropped = 0;

@@ -19,12 +19,25 @@ function verdict(problem) {
   try {
     const found = unwrap(problem);
     if (!found) return { result: 'nack', reason: describe(problem), ...causeField(problem, MAX_WRAPPERS) };
-    const reason = cut(found.message);
+    const reason = reasonOf(found);
     if (kind(found) === 'Reject') return { result: 'reject', reason, ...causeField(found, 0) };
     const delay = duration(found.delay);
     return kind(found) === 'Snooze' ? { result: 'snooze', reason, delay, scope: `${found.scope}` } : { result: 'nack', reason, delay };
   } catch {
     return { result: 'nack', reason: 'the handler threw something that cannot be described' };
+  }
+}
+
+/**
+ * Returns the whole text of a verdict. If another error has caused a Reject or a RetryAfter, it adds the frames and causes that fit.
+ * @type {(found: any) => string}
+ */
+function reasonOf(found) {
+  const text = cut(found.message);
+  try {
+    return found.cause === undefined || kind(found) === 'Snooze' ? text : describe(found, text);
+  } catch {
+    return text; // a cause that cannot be described must not undo the verdict
   }
 }
 
@@ -65,4 +78,4 @@ function causeField(problem, wrappers) {
   return problem[CAUSE] ? { cause: problem[CAUSE] } : causeField(problem.cause, wrappers - 1);
 }
 
-module.exports = { verdict, withCause };
+module.exports = { unwrap, verdict, withCause };

@@ -78,8 +78,12 @@ class Worker {
 
   // The runner calls end, ready, progress, alive, pong and stop.
 
-  end(settlement) {
+  end(settlement, knewOfRevocation = false) {
     const job = this.held.get(settlement.token);
+    // A handler that blocks its thread can end before the runner hears of the time limit.
+    if (job.void && !knewOfRevocation && ['ack', 'snooze'].includes(settlement.result)) {
+      this.tell(new FairleadError(job.revoked, `message ${job.delivery.seq} of ${job.delivery.queue} was revoked: ${job.revoked}`), job);
+    }
     job.end(settlement);
     this.running--;
     this.earlier.delete(job);

@@ -1,0 +1,94 @@
+'use strict';
+// Inside a handler, a call waits through an outage of the agent. Otherwise its job would fail, and repeat all that it has done.
+const { builtin } = require('./builtin.js');
+const { AsyncLocalStorage } = builtin('node:async_hooks');
+const net = builtin('node:net');
+const { sleep } = require('./clock.js');
+const { discover } = require('./discovery.js');
+const { FairleadError } = require('./errors.js');
+const socket = require('./socket.js');
+
+const FIRST_BACKOFF = 50; // ms before a request is repeated; it doubles up to MAX_BACKOFF
+const MAX_BACKOFF = 500;
+// How often a call is repeated after the agent has failed to answer it. The call itself may be the reason, as when it is too large.
+const MAX_UNANSWERED = 3;
+
+/**
+ * @typedef {object} Running A delivery, as the calls of its handler see it. It has no payload, because its context can outlive the job.
+ * @property {string} token
+ * @property {string} socket the path of its worker's agent; '' is looked up
+ * @property {boolean} over the job is revoked, or its handler has ended
+ * @property {import('node:async_hooks').AsyncResource} [scope] the innermost context that its middleware has entered
+ */
+/** @typedef {(error: FairleadError) => boolean | Promise<boolean>} Outlasts reports whether a call should be made again after an error */
+
+/** @type {import('node:async_hooks').AsyncLocalStorage<Running>} */
+const running = new AsyncLocalStorage();
+
+/** @type {(error: FairleadError) => boolean} */
+const isAbsent = ({ code, status }) => code === 'no_agent' || status === 503;
+
+/**
+ * Reports whether the agent has closed the connection before it had read the whole request. A Unix socket is reset only then.
+ * @type {(error: FairleadError) => boolean}
+ */
+function isUnread(error) {
+  const { code, syscall } = Object(error.cause);
+  return Boolean(syscall) && (code === 'EPIPE' || code === 'ECONNRESET');
+}
+
+/**
+ * Makes a call, and makes it again for as long as `outlasts` accepts its errors.
+ * @type {<T>(attempt: () => Promise<T>, outlasts: Outlasts) => Promise<T>}
+ */
+async function repeat(attempt, outlasts) {
+  let unknown;
+  for (let backoff = FIRST_BACKOFF; ; backoff = Math.min(2 * backoff, MAX_BACKOFF)) {
+    try {
+      return await attempt();
+    } catch (error) {
+      if (!(error instanceof FairleadError)) throw error;
+      if (!await outlasts(error)) throw unknown && isAbsent(error) ? unknown : error; // an absent agent promises that nothing was done
+      if (error.code === 'outcome_unknown' && !isUnread(error)) unknown = error;
+    }
+    await sleep(backoff * (1 + Math.random()) / 2);
+  }
+}
+
+/**
+ * Returns the decision for one call on a socket. `afterLoss` says which requests are sent again if the answer is lost: 'always' those that
+ * do no harm twice, 'unread' those that have no effect until they are complete, and 'never' the others.
+ * @type {(path: string, afterLoss: 'always' | 'unread' | 'never') => Outlasts}
+ */
+function outage(path, afterLoss) {
+  const job = running.getStore();
+  let unanswered = 0;
+  let ownAgentAnswered = false;
+  return async (error) => {
+    if (!job || job.over) return false;
+    if (error.code === 'outcome_unknown') return (afterLoss === 'always' || (afterLoss === 'unread' && isUnread(error))) && ++unanswered <= MAX_UNANSWERED;
+    if (!isAbsent(error)) return false;
+    // Another socket may never get an agent. So give up if the worker's own was there before and after an attempt.
+    const before = ownAgentAnswered;
+    ownAgentAnswered = path !== job.socket && await accepts(job.socket || discover());
+    return !(before && ownAgentAnswered);
+  };
+}
+
+/** @type {(path: string) => Promise<boolean>} */
+const accepts = (path) => new Promise((resolve) => {
+  const probe = net.connect({ path }, () => {
+    probe.destroy();
+    resolve(true);
+  }).on('error', () => resolve(false));
+});
+
+/**
+ * Sends a request, and resolves with the whole body of the answer. Inside a handler, it waits through an outage.
+ * @type {(path: string, request: import('./bare-calls.js').Request & { pool: object }, afterLoss?: 'always' | 'unread' | 'never') => Promise<Buffer>}
+ */
+function call(path, request, afterLoss = ['GET', 'PUT'].includes(request.method ?? 'GET') ? 'always' : 'unread') {
+  return running.getStore() ? repeat(() => socket.call(path, request), outage(path, afterLoss)) : socket.call(path, request);
+}
+
+module.exports = { call, outage, repeat, running };
