@@ -79,7 +79,7 @@ func goProgram(examples []block) string {
 	body.WriteString("}\n" + goExamplesMain)
 	head.WriteString("package main\n")
 	for _, path := range []string{
-		"context", "encoding/json", "errors", "fmt", "os", "os/signal", "strings", "syscall", "time",
+		"context", "encoding/json", "errors", "fmt", "os", "os/signal", "strings", "sync/atomic", "syscall", "time",
 		"github.com/fairlead/fairlead/agent/api", "github.com/fairlead/fairlead/client",
 	} {
 		if regexp.MustCompile(`\b` + filepath.Base(path) + `\.[A-Z]`).MatchString(body.String()) {
@@ -141,8 +141,10 @@ func TestPageExamplesHaveValidTypes(t *testing.T) {
 	if err := os.Symlink(client, filepath.Join(dir, "node_modules/fairlead")); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.Symlink(filepath.Join(client, "node_modules/zod"), filepath.Join(dir, "node_modules/zod")); err != nil {
-		t.Fatal(err)
+	for _, name := range []string{"node_modules/zod", "node_modules/@sentry"} {
+		if err := os.Symlink(filepath.Join(client, name), filepath.Join(dir, name)); err != nil {
+			t.Fatal(err)
+		}
 	}
 	args := []string{"--noEmit", "--strict", "--skipLibCheck", "--target", "es2022", "--module", "node16", "--typeRoots", client + "/node_modules/@types", "--types", "node"}
 	for _, p := range testedPages(t) {

@@ -25,6 +25,16 @@ func givenFramework(t *testing.T, extra string) []string {
 	}
 }
 
+// givenSentry checks that both of Sentry's SDKs are there, and returns what a page's Python with that SDK becomes.
+func givenSentry(t *testing.T) []string {
+	t.Helper()
+	python := os.Getenv("FRAMEWORKS_PYTHON")
+	if _, err := os.Stat("../../clients/node/node_modules/@sentry/node"); err != nil || python == "" {
+		harness.SkipUnlessCI(t, "Sentry is missing: run npm install in clients/node, and export FRAMEWORKS_PYTHON=$(.ci/frameworks)")
+	}
+	return []string{`"$SENTRY_PYTHON"`, "env PYTHONPATH=$REPOSITORY/clients/python PYTHONDONTWRITEBYTECODE=1 '" + python + "'"}
+}
+
 // givenPostgres starts a server, and returns what a page's address of it, and its commands that need psycopg2, become.
 func givenPostgres(t *testing.T) []string {
 	t.Helper()

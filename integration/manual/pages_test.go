@@ -136,6 +136,8 @@ func read(t *testing.T, p *page) {
 			if _, err := os.Stat("../../clients/node/node_modules/zod"); err != nil {
 				harness.SkipUnlessCI(t, "zod is missing: run npm install in clients/node")
 			}
+		case "sentry":
+			replaced = append(replaced, givenSentry(t)...)
 		case "ruby":
 			needGems(t)
 		case "rails":
