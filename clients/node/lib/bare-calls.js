@@ -6,12 +6,14 @@ const { validateHeaderName, validateHeaderValue } = builtin('node:http');
 const net = builtin('node:net');
 
 const LAST_WORDS = 1000; // ms of silence that end a connection after a hang-up
+const CONTINUE = Buffer.from('HTTP/1.1 100 Continue\r\n\r\n');
 
 /**
  * @typedef {{ method?: string, path: string, headers?: Record<string, string>, body?: Uint8Array | string, signal?: AbortSignal, hangUp?: boolean }} Request
  *   The path is escaped already, and a header has one character for each byte. With hangUp, the signal only tells the agent that nobody
  *   waits any more, and what it has written already still arrives.
- * @typedef {{ bytes: Buffer, signal?: AbortSignal, hangUp?: boolean, resolve: (answer: Answer) => void, reject: (problem: unknown) => void }} Call
+ * @typedef {{ bytes: Buffer, offered?: Buffer, signal?: AbortSignal, hangUp?: boolean, resolve: (answer: Answer) => void, reject: (problem: unknown) => void }} Call
+ *   `offered` is the body of a request with the header Expect, until the agent has asked for it.
  * @typedef {{ timeout: number, maxSockets: number }} Options milliseconds of silence that end a connection, and connections to one agent
  */
 
@@ -35,7 +37,12 @@ class BareCalls {
     const pool = this.#pools.get(socketPath) ?? new Pool(socketPath, this.options, () => this.#pools.delete(socketPath));
     this.#pools.set(socketPath, pool);
     return new Promise((resolve, reject) => {
-      const call = { bytes, signal, hangUp, resolve, reject };
+      /** @type {Call} */
+      const call = { bytes, offered: undefined, signal, hangUp, resolve, reject };
+      if (request.headers?.Expect) {
+        const head = bytes.indexOf('\r\n\r\n') + 4;
+        [call.bytes, call.offered] = [bytes.subarray(0, head), bytes.subarray(head)];
+      }
       if (signal) {
         const abort = () => pool.abort(call);
         signal.addEventListener('abort', abort);
@@ -135,6 +142,11 @@ class Pool {
   #receive(connection, piece) {
     const { call, socket } = connection;
     if (!call) return this.#close(connection);
+    if (call.offered && piece.subarray(0, CONTINUE.length).equals(CONTINUE)) {
+      socket.write(call.offered);
+      call.offered = undefined;
+      return this.#receive(connection, piece.subarray(CONTINUE.length));
+    }
     const answer = connection.answer ??= new Answer();
     try {
       if (!answer.add(piece)) return undefined;
@@ -143,7 +155,7 @@ class Pool {
     }
     call.resolve(answer);
     // An agent can refuse a request before it has read all of it.
-    if (!answer.reusable || socket.writableLength || socket.writableEnded) return this.#close(connection);
+    if (!answer.reusable || call.offered || socket.writableLength || socket.writableEnded) return this.#close(connection);
     connection.call = connection.answer = undefined;
     connection.reused = true;
     socket.unref();
@@ -156,7 +168,7 @@ class Pool {
     const { call, reused, answer } = connection;
     // The agent was replaced while this thread was busy, and has got nothing of this.
     if (call && reused && !answer && problem.code === 'EPIPE' && !call.signal?.aborted) this.#waiting.unshift(call);
-    else call?.reject(problem);
+    else call?.reject(call.offered ? Object.assign(problem, { unsent: true }) : problem);
     this.#close(connection);
   }
 

@@ -12,9 +12,9 @@ function postWithDelivery(socket, path, body, headers) {
   const agent = pathOf(socket);
   const request = { pool: pools.publish, method: 'POST', path, headers, body };
   const token = running.getStore()?.token;
-  if (!token) return call(agent, request, 'never');
+  if (!token) return call(agent, request);
   // The agent stores the lines of a batch while it reads them.
-  const afterLoss = path.endsWith('/batch') ? 'never' : isDeduplicated(headers) ? 'always' : 'unread';
+  const afterLoss = path.endsWith('/batch') ? 'unsent' : isDeduplicated(headers) ? 'always' : 'unread';
   return call(agent, { ...request, headers: { ...headers, 'Fairlead-Delivery': token } }, afterLoss).catch((error) => {
     if (error instanceof FairleadError && error.code === 'invalid_header' && /fairlead-delivery/i.test(error.message)) return call(agent, request, afterLoss);
     throw error;

@@ -28,13 +28,19 @@ const running = new AsyncLocalStorage();
 /** @type {(error: FairleadError) => boolean} */
 const isAbsent = ({ code, status }) => code === 'no_agent' || status === 503;
 
+/** @type {Set<string>} the sockets whose latest answer has said that their agent is draining */
+const draining = new Set();
+
+/** Reports whether the agent has never asked for the body of a request. @type {(error: FairleadError) => boolean} */
+const isUnsent = (error) => Object(error.cause).unsent === true;
+
 /**
  * Reports whether the agent has closed the connection before it had read the whole request. A Unix socket is reset only then.
  * @type {(error: FairleadError) => boolean}
  */
 function isUnread(error) {
   const { code, syscall } = Object(error.cause);
-  return Boolean(syscall) && (code === 'EPIPE' || code === 'ECONNRESET');
+  return isUnsent(error) || (Boolean(syscall) && (code === 'EPIPE' || code === 'ECONNRESET'));
 }
 
 /**
@@ -57,8 +63,8 @@ async function repeat(attempt, outlasts) {
 
 /**
  * Returns the decision for one call on a socket. `afterLoss` says which requests are sent again if the answer is lost: 'always' those that
- * do no harm twice, 'unread' those that have no effect until they are complete, and 'never' the others.
- * @type {(path: string, afterLoss: 'always' | 'unread' | 'never') => Outlasts}
+ * do no harm twice, 'unread' those that have no effect until they are complete, and 'unsent' the others, whose body must not have left.
+ * @type {(path: string, afterLoss: 'always' | 'unread' | 'unsent') => Outlasts}
  */
 function outage(path, afterLoss) {
   const job = running.getStore();
@@ -66,8 +72,10 @@ function outage(path, afterLoss) {
   let ownAgentAnswered = false;
   return async (error) => {
     if (!job || job.over) return false;
-    if (error.code === 'outcome_unknown') return (afterLoss === 'always' || (afterLoss === 'unread' && isUnread(error))) && ++unanswered <= MAX_UNANSWERED;
-    if (!isAbsent(error)) return false;
+    if (error.code === 'outcome_unknown') {
+      return { always: true, unread: isUnread(error), unsent: isUnsent(error) }[afterLoss] && ++unanswered <= MAX_UNANSWERED;
+    }
+    if (!isAbsent(error) || error.reason) return false; // a full store has a reason, and gets its room from jobs that end
     // Another socket may never get an agent. So give up if the worker's own was there before and after an attempt.
     const before = ownAgentAnswered;
     ownAgentAnswered = path !== job.socket && await accepts(job.socket || discover());
@@ -85,10 +93,23 @@ const accepts = (path) => new Promise((resolve) => {
 
 /**
  * Sends a request, and resolves with the whole body of the answer. Inside a handler, it waits through an outage.
- * @type {(path: string, request: import('./bare-calls.js').Request & { pool: object }, afterLoss?: 'always' | 'unread' | 'never') => Promise<Buffer>}
+ * @type {(path: string, request: import('./bare-calls.js').Request & { pool: object }, afterLoss?: 'always' | 'unread' | 'unsent') => Promise<Buffer>}
  */
 function call(path, request, afterLoss = ['GET', 'PUT'].includes(request.method ?? 'GET') ? 'always' : 'unread') {
-  return running.getStore() ? repeat(() => socket.call(path, request), outage(path, afterLoss)) : socket.call(path, request);
+  return running.getStore() ? repeat(() => offer(path, request), outage(path, afterLoss)) : socket.call(path, request);
+}
+
+/**
+ * Sends a handler's request. A stopping agent can read a request and drop it, which looks like a lost answer. But it serves one whose body
+ * it has asked for.
+ * @type {(path: string, request: import('./bare-calls.js').Request) => Promise<Buffer>}
+ */
+async function offer(path, request) {
+  const careful = draining.has(path) && request.body?.length;
+  const answer = await socket.exchange(path, careful ? { ...request, headers: { ...request.headers, Expect: '100-continue' } } : request);
+  if (answer.header('fairlead-state') === 'draining') draining.add(path);
+  else draining.delete(path);
+  return answer.body;
 }
 
 module.exports = { call, outage, repeat, running };

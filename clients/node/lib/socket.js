@@ -29,6 +29,7 @@ const duration = (ms) => {
 // open sends a request and resolves with the answer as soon as that begins. `sent` gets the request, and writes the body of an endless one.
 async function open(configured, { pool = pools.work, body, sent, endless = false, hangUp = false, ...options }) {
   const socketPath = configured || discover();
+  const offered = options.headers?.Expect;
   const answer = await new Promise((resolve, reject) => {
     const request = pool.request(socketPath, { ...options, signal: hangUp ? undefined : options.signal }, endless);
     if (hangUp) hangUpAt(options.signal, request);
@@ -37,9 +38,10 @@ async function open(configured, { pool = pools.work, body, sent, endless = false
     request.on('error', (problem) => {
       // The agent was replaced while this thread was busy, and has got nothing of this.
       if (pool === pools.traced && request.reusedSocket && problem.code === 'EPIPE') resolve(open(socketPath, { pool, body, ...options }));
-      else reject(lost(socketPath, problem));
+      else reject(lost(socketPath, offered && !request.writableEnded ? Object.assign(problem, { unsent: true }) : problem));
     });
-    if (!endless) request.end(body);
+    if (offered) request.once('continue', () => request.end(body));
+    else if (!endless) request.end(body);
     sent?.(request);
   });
   if (answer.statusCode < 400) return answer;

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { once } from 'node:events';
 import { afterEach, beforeEach, test } from 'node:test';
-import { defineJob, publish, Reject, RetryAfter } from 'fairlead';
+import { defineJob, publish, Reject, RetryAfter, work } from 'fairlead';
 import { FakeAgent } from 'fairlead/testing';
 import { FailureLog } from '../lib/failure-log.js';
 import { verdict, withCause } from '../lib/verdict.js';
@@ -21,6 +21,19 @@ test('onError runs in the context that middleware has given the handler', async 
     onError: ({ code }, { key }) => told.push([key, user.getStore(), code]),
   });
   assert.deepEqual(told.sort(), [['fails', 'fails', undefined], ['hangs', 'hangs', 'timeout']]);
+});
+
+test('a timeout is reported although its handler blocks the thread until it returns', { skip: !process.env.LONG_TESTS }, async () => {
+  const told = [];
+  await publish('q', '', { key: 'acme', timeout: 1000 });
+  const block = ({ timeoutAt }) => { Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, timeoutAt - Date.now() + 4000); };
+  const stop = new AbortController();
+  const onError = ({ code }, message) => message && told.push([code, message.key]);
+  const working = work('q', block, { signal: stop.signal, onError });
+  await agent.until(() => agent.settled.length === 1);
+  stop.abort();
+  await working;
+  assert.deepEqual(told, [['timeout', 'acme']]);
 });
 
 test('a verdict keeps its text, and gains its causes', () => {

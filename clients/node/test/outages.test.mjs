@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { AsyncResource } from 'node:async_hooks';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
+import http from 'node:http';
 import net from 'node:net';
 import { tmpdir } from 'node:os';
 import { afterEach, beforeEach, test } from 'node:test';
@@ -16,6 +17,13 @@ beforeEach(() => { socket = `${folder = mkdtempSync(`${tmpdir()}/fl`)}/agent.soc
 afterEach(() => rmSync(folder, { recursive: true }));
 
 const store = (connection) => connection.resume().once('data', () => connection.end('HTTP/1.1 201 Created\r\nConnection: close\r\nContent-Length: 9\r\n\r\n{"seq":7}'));
+const DRAINING = 'HTTP/1.1 201 Created\r\nFairlead-State: draining\r\nConnection: close\r\nContent-Length: 9\r\n\r\n{"seq":7}';
+const drain = (connection) => connection.resume().once('data', () => connection.end(DRAINING));
+const ask = (connection) => connection.resume().once('data', (head) => {
+  assert.match(`${head}`, /\r\nExpect: 100-continue\r\n.*\r\n$/s);
+  connection.write('HTTP/1.1 100 Continue\r\n\r\n');
+  drain(connection);
+});
 const ignore = (connection) => connection.destroy();
 const swallow = (connection) => connection.resume().once('data', () => connection.destroy());
 
@@ -48,11 +56,26 @@ test('a lost answer is repeated only for a duplicate, and not for ever', async (
   }
 });
 
+for (const traced of [false, true]) {
+  test(`a draining agent gets a body only when it asks${traced ? ', also through a tracer' : ''}`, async (t) => {
+    if (traced) t.mock.method(http, 'request', ((request) => (...args) => request(...args))(http.request));
+    await serve(t, drain, swallow, ask, swallow, ask);
+    for (let n = 0; n < 2; n++) assert.equal((await inHandler(() => publish('q', 'x', { socket }))).seq, 7);
+    assert.deepEqual(await inHandler(() => publishBatch('q', [{ data: '' }], { socket })), [{ seq: 7 }]);
+  });
+}
+
 test('a wait that is given up does not hide a lost answer', async (t) => {
   await serve(t, swallow);
   let asked = 0;
   await assert.rejects(inHandler(() => publish('q', '', { socket, id: 'a' }), { token: 'token', socket, get over() { return ++asked > 2; } }), { code: 'outcome_unknown' });
   assert.equal(asked, 3);
+});
+
+test('a full store is no outage', async (t) => {
+  const body = '{"error":{"code":"broker_unavailable","message":"no room","reason":"storage"}}';
+  await serve(t, (connection) => connection.resume().once('data', () => connection.end(`HTTP/1.1 503 Full\r\nContent-Length: ${body.length}\r\n\r\n${body}`)));
+  await assert.rejects(inHandler(() => publish('q', '', { socket })), { code: 'broker_unavailable' });
 });
 
 test('the timeout of a wait applies', async (t) => {

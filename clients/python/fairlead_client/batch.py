@@ -51,7 +51,7 @@ def publish_batch(queue: str, messages: Iterable[Mapping[str, Any]], *, socket: 
 def _send(pool: Pool, queue: str, body: bytes, results: list[BatchResult]) -> None:
     """Send one request, and add each result when it comes."""
     with pool.borrow() as connection:
-        for answer in connection.lines(f"{queue_path(queue)}/batch", body, delivery_header()):
+        for answer in connection.lines(f"{queue_path(queue)}/batch", body, pool.offered(delivery_header())):
             results.append(_result(answer))
 
 

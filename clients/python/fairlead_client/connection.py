@@ -15,7 +15,7 @@ import socket
 import threading
 import weakref
 from contextlib import contextmanager
-from functools import lru_cache, partial
+from functools import lru_cache
 from typing import Any, Dict, Iterable, Iterator, List, Mapping, Optional, Tuple, Union
 from urllib.parse import quote
 
@@ -23,7 +23,7 @@ from .answers import parse
 from .discovery import DEFAULT_SOCKET as DEFAULT_SOCKET
 from .discovery import discover
 from .errors import FairleadError
-from .outages import patiently
+from .outages import patiently, running
 
 CONTROL = re.compile("[\0-\x1f\x7f]")
 
@@ -92,10 +92,11 @@ class Connection:
 
     def call(self, method: str, path: str, body: bytes = b"", headers: Mapping[str, str] = {}) -> bytes:
         """Send a request, and return the body of the answer."""
-        request = _request_head(method, path, headers, len(body)) + body
+        head = _request_head(method, path, headers, len(body))
         reusable, sent, status = False, True, 0
         try:
-            sent = _send(self._connected(), request)
+            sock = self._connected()
+            sent = _send(sock, self._offer(sock, head, body) if "Expect" in headers else head + body)
             status, self.fields, size, last = _parse_head(self._until(b"\r\n\r\n"))
             answer = b"".join(self._chunks()) if size is None else self._read(size)
             reusable = not last
@@ -122,11 +123,12 @@ class Connection:
     def _stream(
         self, method: str, path: str, body: bytes, headers: Mapping[str, str], *, duplex: bool = False, unsent: Optional[queue.Queue[bytes]] = None
     ) -> Iterator[bytes]:
-        request = _request_head(method, path, headers, len(body) if unsent is None else None) + body
+        head = _request_head(method, path, headers, len(body) if unsent is None else None)
         whole = False
         sender = None
         try:
             sock = self._connected()
+            request = self._offer(sock, head, body) if "Expect" in headers else head + body
             if duplex:  # the agent answers while it reads, and stops reading when nobody takes the answer
                 sender = threading.Thread(target=_send, args=(sock, request, unsent), daemon=True)
                 sender.start()
@@ -151,6 +153,19 @@ class Connection:
                 sender.join()
             if not whole:
                 self.close()
+
+    def _offer(self, sock: socket.socket, head: bytes, body: bytes) -> bytes:
+        """Send a head that has ``Expect``. Return the body if the agent asks for it, and nothing if it answers at once."""
+        try:
+            _send(sock, head)
+            while b"\r\n\r\n" not in self._unread:
+                self._receive()
+        except OSError as problem:
+            raise _unanswered(problem, unread=True) from problem
+        if not self._unread.startswith(b"HTTP/1.1 100 "):
+            return b""
+        self._until(b"\r\n\r\n")
+        return body
 
     def _connected(self) -> socket.socket:
         if self._sock is not None:
@@ -286,6 +301,7 @@ class Pool:
         for _ in range(MAX_CALLS):
             self._turns.put(None)
         self._idle: List[Connection] = []
+        self._draining = False  # as the latest answer has said
 
     @contextmanager
     def borrow(self) -> Iterator[Connection]:
@@ -315,7 +331,17 @@ class Pool:
 
         After a lost answer, it sends only a GET, a PUT or a ``repeatable`` request again.
         """
-        return patiently(partial(self.call_once, method, path, body, headers), self.path, repeatable=repeatable or method in ("GET", "PUT"))
+        if running.get() is None:
+            return self.call_once(method, path, body, headers)
+        repeatable = repeatable or method in ("GET", "PUT")
+        return patiently(lambda: self.call_once(method, path, body, self.offered(headers) if body else headers), self.path, repeatable=repeatable)
+
+    def offered(self, headers: Mapping[str, str]) -> Mapping[str, str]:
+        """Return the headers with which a handler sends a body.
+
+        A stopping agent can read a request and drop it, which looks like a lost answer. But it serves one whose body it has asked for.
+        """
+        return {**headers, "Expect": "100-continue"} if self._draining and running.get() else headers
 
     def call_once(self, method: str, path: str, body: bytes = b"", headers: Mapping[str, str] = {}) -> bytes:
         """Send a request, and return the body of the answer."""
@@ -336,6 +362,8 @@ class Pool:
             return Connection(self.path)
 
     def _keep(self, connection: Connection) -> None:
+        if state := connection.fields.get(b"fairlead-state"):
+            self._draining = state == b"draining"
         if len(self._idle) < MAX_CALLS:
             self._idle.append(connection)
 

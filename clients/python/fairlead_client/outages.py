@@ -57,6 +57,8 @@ class Outage:
         if error.code == "outcome_unknown":
             self._unanswered += 1
             return (self._repeatable or error._unread) and self._unanswered <= MAX_UNANSWERED
+        if error.reason:  # the store is full, and gets its room from jobs that end
+            return False
         return _is_absent(error) and not self._is_elsewhere(self._job.socket)
 
     def _is_elsewhere(self, own: str) -> bool:

@@ -6,16 +6,34 @@ import threading
 from contextvars import copy_context
 from unittest import mock
 
-from fairlead_client import FairleadError, Worker, publish, wait
+from fairlead_client import BatchResult, FairleadError, Worker, publish, publish_batch, wait
 from fairlead_client.outages import MAX_UNANSWERED, Running, on_behalf_of
 from test_worker import PATIENCE, Case
 
-STORED = b'{"queue":"q","priority":0,"key":"","seq":7,"duplicate":false}'
+STORED = b'{"queue":"q","priority":0,"key":"","seq":7,"duplicate":false}\n'
 
 
 def store(connection):
     connection.recv(65536)
     connection.sendall(b"HTTP/1.1 201 Created\r\nConnection: close\r\nContent-Length: %d\r\n\r\n%s" % (len(STORED), STORED))
+
+
+def drain(connection):
+    connection.recv(65536)
+    head = b"HTTP/1.1 201 Created\r\nFairlead-State: draining\r\nConnection: close\r\nContent-Length: %d\r\n\r\n" % len(STORED)
+    connection.sendall(head + STORED)
+
+
+def ask(connection):
+    assert connection.recv(65536).endswith(b"Expect: 100-continue\r\n\r\n")
+    connection.sendall(b"HTTP/1.1 100 Continue\r\n\r\n")
+    drain(connection)
+
+
+def refuse_as_full(connection):
+    connection.recv(65536)
+    body = b'{"error":{"code":"broker_unavailable","message":"no room","reason":"storage"}}'
+    connection.sendall(b"HTTP/1.1 503 Service Unavailable\r\nContent-Length: %d\r\n\r\n%s" % (len(body), body))
 
 
 def ignore(connection):
@@ -69,10 +87,21 @@ class TestOutages(Case):
             for options, remaining in zip([{"id": "a"}, *unsafe], range(len(unsafe), -1, -1)):
                 self.assertEqual((self.code(publish, **options), len(left)), ("outcome_unknown", remaining))
 
+    def test_a_draining_agent_gets_a_body_only_when_it_asks(self):
+        self.serve(drain, swallow, ask, swallow, ask)
+        with on_behalf_of(Running("token", self.path)):
+            self.assertEqual([publish("q", "x", socket=self.path).seq for _ in range(2)], [7, 7])
+            self.assertEqual(publish_batch("q", [{}], socket=self.path), [BatchResult(7)])
+
     def test_a_wait_that_is_given_up_does_not_hide_a_lost_answer(self):
         self.serve(swallow)
         with on_behalf_of(Running("token", self.path, patience=0.2)):
             self.assertEqual([self.code(publish, id="a"), self.code(publish, id="b")], ["outcome_unknown", "no_agent"])
+
+    def test_a_full_store_is_no_outage(self):
+        self.serve(refuse_as_full)
+        with on_behalf_of(Running("token", self.path, patience=PATIENCE)):
+            self.assertEqual(self.code(publish), "broker_unavailable")
 
     def test_the_timeout_of_a_wait_applies(self):
         with on_behalf_of(Running("token", self.path)), self.assertLogs("fairlead_client"):
