@@ -6,7 +6,7 @@ const { pathOf, pools } = require('./socket.js');
 
 /**
  * Posts a job, a batch or an event. An agent before 0.8.0 can refuse the delivery's header, and gets the request again without it.
- * @type {(socket: string | undefined, path: string, body: Uint8Array | string, headers?: Record<string, string>) => Promise<Buffer>}
+ * @type {(socket: string | undefined, path: string, body: Uint8Array | string, headers?: object) => Promise<Buffer>}
  */
 function postWithDelivery(socket, path, body, headers) {
   const agent = pathOf(socket);
@@ -23,7 +23,7 @@ function postWithDelivery(socket, path, body, headers) {
 
 /**
  * Reports whether a repetition is a duplicate, even if the first job has run meanwhile.
- * @type {(headers?: Record<string, string>) => boolean}
+ * @type {(headers?: Record<string, any>) => boolean}
  */
 const isDeduplicated = (headers = {}) => Boolean(headers['Fairlead-id']) && (headers['Fairlead-dedup'] || 'window') === 'window' && !headers['Fairlead-replace'];
 

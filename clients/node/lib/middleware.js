@@ -50,7 +50,7 @@ function wrap(inner, layer) {
     let last;
     const next = () => {
       const job = running.getStore();
-      if (job?.token === message.token) job.scope = new AsyncResource('fairlead.Middleware'); // where an error tracker finds the job's user
+      if (job?.scope) job.scope = new AsyncResource('fairlead.Middleware'); // where an error tracker finds the job's user
       last = new Handled((resolve) => resolve(inner(message, context)));
       Promise.prototype.then.call(last, undefined, () => {}); // a rejection is awaited below, and must not end the process before that
       return last;

@@ -18,9 +18,11 @@ const MAX_UNANSWERED = 3;
  * @property {string} token
  * @property {string} socket the path of its worker's agent; '' is looked up
  * @property {boolean} over the job is revoked, or its handler has ended
- * @property {import('node:async_hooks').AsyncResource} [scope] the innermost context that its middleware has entered
+ * @property {import('node:async_hooks').AsyncResource} [scope] the innermost context that its middleware has entered, if the worker has an onError
  */
 /** @typedef {(error: FairleadError) => boolean | Promise<boolean>} Outlasts reports whether a call should be made again after an error */
+/** @typedef {'always' | 'unread' | 'unsent'} AfterLoss */
+/** @typedef {Omit<import('./bare-calls.js').Request, 'headers'> & { pool: object, headers?: object }} Request */
 
 /** @type {import('node:async_hooks').AsyncLocalStorage<Running>} */
 const running = new AsyncLocalStorage();
@@ -64,7 +66,7 @@ async function repeat(attempt, outlasts) {
 /**
  * Returns the decision for one call on a socket. `afterLoss` says which requests are sent again if the answer is lost: 'always' those that
  * do no harm twice, 'unread' those that have no effect until they are complete, and 'unsent' the others, whose body must not have left.
- * @type {(path: string, afterLoss: 'always' | 'unread' | 'unsent') => Outlasts}
+ * @type {(path: string, afterLoss: AfterLoss) => Outlasts}
  */
 function outage(path, afterLoss) {
   const job = running.getStore();
@@ -93,7 +95,7 @@ const accepts = (path) => new Promise((resolve) => {
 
 /**
  * Sends a request, and resolves with the whole body of the answer. Inside a handler, it waits through an outage.
- * @type {(path: string, request: import('./bare-calls.js').Request & { pool: object }, afterLoss?: 'always' | 'unread' | 'unsent') => Promise<Buffer>}
+ * @type {(path: string, request: Request, afterLoss?: AfterLoss) => Promise<any>}
  */
 function call(path, request, afterLoss = ['GET', 'PUT'].includes(request.method ?? 'GET') ? 'always' : 'unread') {
   return running.getStore() ? repeat(() => offer(path, request), outage(path, afterLoss)) : socket.call(path, request);
@@ -102,7 +104,7 @@ function call(path, request, afterLoss = ['GET', 'PUT'].includes(request.method 
 /**
  * Sends a handler's request. A stopping agent can read a request and drop it, which looks like a lost answer. But it serves one whose body
  * it has asked for.
- * @type {(path: string, request: import('./bare-calls.js').Request) => Promise<Buffer>}
+ * @type {(path: string, request: Request) => Promise<Buffer>}
  */
 async function offer(path, request) {
   const careful = draining.has(path) && request.body?.length;

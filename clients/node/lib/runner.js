@@ -57,6 +57,7 @@ class Runner {
   #acks;
   #handler;
   #onError;
+  #hasHook; // only the program's own onError needs the context of its middleware, which is costly to follow
   #socket;
 
   /**
@@ -71,6 +72,7 @@ class Runner {
     this.#port = port;
     this.#acks = acks;
     this.#handler = handler;
+    this.#hasHook = Boolean(onError);
     this.#onError = onError ?? ((problem, message) => this.#log.print(problem, message));
   }
 
@@ -107,7 +109,7 @@ class Runner {
       const message = /** @type {Delivery} */ (new Message(delivery, data, reporter));
       const scope = this.#home.runInAsyncScope(() => new AsyncResource('fairlead.Job'));
       const [position, controller] = [this.#newest.length, new AbortController()];
-      const job = { token: delivery.token, socket: this.#socket, over: false };
+      const job = { token: delivery.token, socket: this.#socket, over: false, scope: this.#hasHook ? scope : undefined };
       const task = { token: delivery.token, position, message, controller, revoked: '', scope, job, received, canSnooze: 'snoozes' in delivery };
       this.#tasks.set(task.token, task);
       this.#newest.push(task);

@@ -14,7 +14,7 @@ from contextvars import Context
 from functools import partial
 from typing import Any, Callable, Dict, List, Optional, Tuple
 
-from . import failure_log, offload, stacks, steps
+from . import failure_log, offload, sentry, stacks, steps
 from .held import Delivery, Listener
 from .messages import AsyncMessage, Message
 from .outages import running
@@ -36,6 +36,7 @@ class Crew:
         self._messages: Dict[str, Message] = {}
         self._listener: Listener
         self._socket = ""
+        self._scopes = sentry.job_scopes()
         self._open_steps: Optional[Callable[[Message], steps.Steps]] = None
 
     def enable_steps(self, socket: str, stopping: threading.Event) -> None:
@@ -116,18 +117,24 @@ def checked(handler: Callable[[Any], Any], message: Message) -> None:
         raise TypeError("the handler is a generator, so its body never runs: remove the yield")
 
 
-def call(handler: Callable[[Any], Any], message: Message) -> Settlement:
+def call(handler: Callable[[Any], Any], message: Message, scopes: sentry.Scopes) -> Settlement:
     """Run a plain function in a new context, and return its settlement whatever it does."""
-    context = message._context = Context()
-    context.run(running.set, message._running)
+    message._context = Context()
     try:
-        context.run(handler, message)
-    except BaseException as raised:
-        return context.run(settlement, message, raised)  # where an error tracker finds the job's user
-    else:
-        return context.run(settlement, message, None)
+        return message._context.run(_call, handler, message, scopes)
     finally:
         message._running.over, message._context = True, None
+
+
+def _call(handler: Callable[[Any], Any], message: Message, scopes: sentry.Scopes) -> Settlement:
+    """Settle within the context, where an error tracker finds the job's user."""
+    running.set(message._running)
+    with scopes():
+        try:
+            handler(message)
+        except BaseException as raised:
+            return settlement(message, raised)
+        return settlement(message, None)
 
 
 class Threads(Crew):
@@ -160,7 +167,7 @@ class Threads(Crew):
 
     def _run(self, message: Message) -> Settlement:
         self._threads[message.token] = threading.get_ident()
-        result = call(self._handler, message)
+        result = call(self._handler, message, self._scopes)
         del self._threads[message.token]
         return result
 
@@ -250,15 +257,16 @@ class Tasks(Crew):
         offloads = self._offloads[message.token] = offload.Offloads()
         offload.current.set(offloads)
         running.set(message._running)
-        try:
-            await self._handler(message)
-        except BaseException as raised:
-            result = settlement(message, raised)
-            if isinstance(raised, KeyboardInterrupt) and _ctrl_c_raises():
-                self._finish(result)
-                raise
-        else:
-            result = settlement(message, None)
+        with self._scopes():
+            try:
+                await self._handler(message)
+            except BaseException as raised:
+                result = settlement(message, raised)
+                if isinstance(raised, KeyboardInterrupt) and _ctrl_c_raises():
+                    self._finish(result)
+                    raise
+            else:
+                result = settlement(message, None)
         while message.revoked_reason and offloads.running():  # the job still runs: it keeps its slot, and may be abandoned
             offloads.write_off()
             try:

@@ -20,7 +20,7 @@ def delivery_header() -> dict[str, str]:
 def post_with_delivery(socket: str | None, path: str, body: bytes, headers: Mapping[str, str]) -> bytes:
     """Post a job or an event. An agent before 0.8.0 refuses the delivery's header, and gets the request again without it."""
     if not (named := delivery_header()):
-        return shared(socket).call_once("POST", path, body, headers)
+        return shared(socket).call("POST", path, body, headers)
     repeatable = _is_deduplicated(headers)
     try:
         return shared(socket).call("POST", path, body, {**headers, **named}, repeatable=repeatable)

@@ -19,7 +19,7 @@ from contextlib import suppress
 from functools import partial
 from typing import Any, Callable
 
-from . import failure_log, steps
+from . import failure_log, sentry, steps
 from .channel import Channel
 from .crew import Threads, call
 from .held import Listener
@@ -86,7 +86,7 @@ class Processes(Threads):
                 if child.usable():
                     return child
                 child.reap()
-        return _Child(self._handler, self._socket)
+        return _Child(self._handler, self._socket, self._scopes)
 
     def _run(self, message: Message) -> Settlement:
         try:
@@ -115,7 +115,7 @@ class Processes(Threads):
 class _Child:
     """One process of the pool, in a session of its own."""
 
-    def __init__(self, handler: Callable[[Any], Any], agent: str) -> None:
+    def __init__(self, handler: Callable[[Any], Any], agent: str, scopes: sentry.Scopes) -> None:
         self._killed = False
         with _forking, warnings.catch_warnings():
             warnings.simplefilter("ignore", DeprecationWarning)  # about forking beside threads: see _reset_streams
@@ -131,7 +131,7 @@ class _Child:
             try:
                 _reset_streams()
                 _detach(lifeline)
-                _serve(handler, Channel(theirs), agent)
+                _serve(handler, Channel(theirs), agent, scopes)
             finally:
                 os._exit(1)
 
@@ -193,7 +193,7 @@ def _detach(lifeline: socket.socket) -> None:
         fcntl.fcntl(lifeline, fcntl.F_SETFL, os.O_ASYNC)
 
 
-def _serve(handler: Callable[[Any], Any], channel: Channel, agent: str) -> None:
+def _serve(handler: Callable[[Any], Any], channel: Channel, agent: str, scopes: sentry.Scopes) -> None:
     """Run jobs in the child's main thread, while another thread listens for revocations and for the stop. ``agent`` is the socket's path."""
     failure_log.summary.muted = True  # the worker counts the repeats of all its processes
     stopping = threading.Event()
@@ -218,7 +218,7 @@ def _serve(handler: Callable[[Any], Any], channel: Channel, agent: str) -> None:
 
     threading.Thread(target=listen, daemon=True).start()
     while True:
-        result = call(handler, given.get())
+        result = call(handler, given.get(), scopes)
         _flush()
         channel.send("ended", result)
 

@@ -9,9 +9,9 @@ export const meet = () => new Promise((resolve) => {
 
 export const transport = () => ({
   async send([, items]) {
-    for (const [, { user, exception, breadcrumbs = [] }] of items.filter(([{ type }]) => type === 'event')) {
+    for (const [, { tags, user, exception, breadcrumbs = [] }] of items.filter(([{ type }]) => type === 'event')) {
       const crumbs = breadcrumbs.filter(({ category }) => category === 'invoice').map(({ message }) => message);
-      appendFileSync(process.env.EVENTS, `${user?.id}: ${[...exception.values.map(({ value }) => value), ...crumbs].join(', ')}\n`);
+      appendFileSync(process.env.EVENTS, `${tags?.service}, ${user?.id}: ${[...exception.values.map(({ value }) => value), ...crumbs].join(', ')}\n`);
     }
     return {};
   },

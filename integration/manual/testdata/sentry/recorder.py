@@ -19,4 +19,4 @@ class Recorder(sentry_sdk.Transport):
             errors = [error["value"] for error in event["exception"]["values"]]
             crumbs = [crumb["message"] for crumb in event["breadcrumbs"]["values"] if crumb["category"] == "invoice"]
             with open(os.environ["EVENTS"], "a") as events:
-                events.write(f"{event.get('user', {}).get('id')}: {', '.join(errors + crumbs)}\n")
+                events.write(f"{event.get('tags', {}).get('service')}, {event.get('user', {}).get('id')}: {', '.join(errors + crumbs)}\n")

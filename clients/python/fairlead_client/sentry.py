@@ -1,0 +1,23 @@
+"""Gives each job a copy of the Sentry scope in which its worker was started.
+
+A job's context starts empty, so its events would lack the tags that the app has set at its start. Nothing here imports Sentry: it acts
+only in a process that has.
+"""
+
+from __future__ import annotations
+
+import sys
+from contextlib import AbstractContextManager, nullcontext
+from typing import Callable
+
+Scopes = Callable[[], AbstractContextManager[object]]
+
+
+def job_scopes() -> Scopes:
+    """Return the function whose result a job enters. Call it in the context that starts the worker."""
+    sdk = sys.modules.get("sentry_sdk")
+    use = getattr(getattr(sdk, "scope", None), "use_isolation_scope", None)
+    if sdk is None or use is None or not hasattr(sdk, "get_isolation_scope"):
+        return nullcontext
+    shared = sdk.get_isolation_scope()
+    return lambda: use(shared.fork())
