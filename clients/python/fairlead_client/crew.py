@@ -9,7 +9,7 @@ import signal
 import sys
 import threading
 import time
-from contextlib import suppress
+from contextlib import nullcontext, suppress
 from contextvars import Context
 from functools import partial
 from typing import Any, Callable, Dict, List, Optional, Tuple
@@ -117,7 +117,7 @@ def checked(handler: Callable[[Any], Any], message: Message) -> None:
         raise TypeError("the handler is a generator, so its body never runs: remove the yield")
 
 
-def call(handler: Callable[[Any], Any], message: Message, scopes: sentry.Scopes) -> Settlement:
+def call(handler: Callable[[Any], Any], message: Message, scopes: sentry.Scopes = nullcontext) -> Settlement:
     """Run a plain function in a new context, and return its settlement whatever it does."""
     message._context = Context()
     try:
