@@ -12,7 +12,7 @@ import time
 from contextlib import nullcontext, suppress
 from contextvars import Context
 from functools import partial
-from typing import Any, Callable, Dict, List, Optional, Tuple
+from typing import Any, Callable, Coroutine, Dict, List, Optional, Tuple
 
 from . import failure_log, offload, sentry, stacks, steps
 from .held import Delivery, Listener
@@ -239,9 +239,12 @@ class Tasks(Crew):
             if sys.version_info >= (3, 11) and self._loop.get_task_factory() is None:  # a factory may not take a context
                 task = self._loop.create_task(work, context=context)
             else:
-                task = context.run(partial(self._loop.create_task, work))
+                task = context.run(self._create_task, work)
             self._tasks[message.token] = task
             task.add_done_callback(partial(self._done, message))
+
+    def _create_task(self, work: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
+        return self._loop.create_task(work)
 
     def _done(self, message: Message, _: object) -> None:
         del self._tasks[message.token]

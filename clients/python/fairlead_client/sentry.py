@@ -8,16 +8,17 @@ from __future__ import annotations
 
 import sys
 from contextlib import AbstractContextManager, nullcontext
-from typing import Callable
+from typing import Any, Callable
 
 Scopes = Callable[[], AbstractContextManager[object]]
 
 
 def job_scopes() -> Scopes:
     """Return the function whose result a job enters. Call it in the context that starts the worker."""
-    sdk = sys.modules.get("sentry_sdk")
-    use = getattr(getattr(sdk, "scope", None), "use_isolation_scope", None)
-    if sdk is None or use is None or not hasattr(sdk, "get_isolation_scope"):
+    sdk: Any = sys.modules.get("sentry_sdk")
+    try:
+        shared = sdk.get_isolation_scope()
+        use: Callable[[object], AbstractContextManager[object]] = sdk.scope.use_isolation_scope
+    except AttributeError:  # Sentry is not imported, or is too old
         return nullcontext
-    shared = sdk.get_isolation_scope()
     return lambda: use(shared.fork())

@@ -180,7 +180,8 @@ class UnderLoad(World):
 class Restarts(World):
     def test_tasks_send_across_a_restart_and_run_once(self):
         for pool in ("prefork", "threads"):
-            worker = self.worker(f"-P {pool} -c 3", task_publish_retry=False)
+            # Celery's own retries would cover a short outage.
+            worker = self.worker(f"-P {pool} -c 3", task_publish_retry=False, broker_transport_options={"max_retries": 0})
             parent = self.send("early", f"parent {pool}", gate=pool, child={"args": [f"child {pool}"]})
             retried = self.send("early", f"retried {pool}", gate=pool, retries=1)
             header = [self.app.signature("early", [f"header {pool}"], {"gate": pool})]
