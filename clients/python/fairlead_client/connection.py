@@ -23,6 +23,7 @@ from .answers import parse
 from .discovery import DEFAULT_SOCKET as DEFAULT_SOCKET
 from .discovery import discover
 from .errors import FairleadError
+from .outages import patiently, running
 
 CONTROL = re.compile("[\0-\x1f\x7f]")
 
@@ -91,15 +92,17 @@ class Connection:
 
     def call(self, method: str, path: str, body: bytes = b"", headers: Mapping[str, str] = {}) -> bytes:
         """Send a request, and return the body of the answer."""
-        request = _request_head(method, path, headers, len(body)) + body
-        reusable = False
+        head = _request_head(method, path, headers, len(body))
+        reusable, sent, status = False, True, 0
         try:
-            _send(self._connected(), request)
+            sock = self._connected()
+            sent = _send(sock, self._offer(sock, head, body) if "Expect" in headers else head + body)
             status, self.fields, size, last = _parse_head(self._until(b"\r\n\r\n"))
             answer = b"".join(self._chunks()) if size is None else self._read(size)
             reusable = not last
         except _BROKEN as problem:
-            raise _unanswered(problem) from problem
+            # A Unix socket is reset only if its other end is closed with bytes unread.
+            raise _unanswered(problem, unread=not status and (not sent or isinstance(problem, ConnectionResetError))) from problem
         finally:
             if not reusable:  # also after a greenlet's timeout: the answer may still come
                 self.close()
@@ -120,11 +123,12 @@ class Connection:
     def _stream(
         self, method: str, path: str, body: bytes, headers: Mapping[str, str], *, duplex: bool = False, unsent: Optional[queue.Queue[bytes]] = None
     ) -> Iterator[bytes]:
-        request = _request_head(method, path, headers, len(body) if unsent is None else None) + body
+        head = _request_head(method, path, headers, len(body) if unsent is None else None)
         whole = False
         sender = None
         try:
             sock = self._connected()
+            request = self._offer(sock, head, body) if "Expect" in headers else head + body
             if duplex:  # the agent answers while it reads, and stops reading when nobody takes the answer
                 sender = threading.Thread(target=_send, args=(sock, request, unsent), daemon=True)
                 sender.start()
@@ -149,6 +153,19 @@ class Connection:
                 sender.join()
             if not whole:
                 self.close()
+
+    def _offer(self, sock: socket.socket, head: bytes, body: bytes) -> bytes:
+        """Send a head that has ``Expect``. Return the body if the agent asks for it, and nothing if it answers at once."""
+        try:
+            _send(sock, head)
+            while b"\r\n\r\n" not in self._unread:
+                self._receive()
+        except OSError as problem:
+            raise _unanswered(problem, unread=True) from problem
+        if not self._unread.startswith(b"HTTP/1.1 100 "):
+            return b""
+        self._until(b"\r\n\r\n")
+        return body
 
     def _connected(self) -> socket.socket:
         if self._sock is not None:
@@ -224,8 +241,10 @@ def _parse_head(head: bytes) -> Tuple[int, Mapping[bytes, bytes], Optional[int],
     return int(first.split(b" ", 2)[1]), fields, size, fields.get(b"connection") == b"close"
 
 
-def _unanswered(problem: Exception) -> FairleadError:
-    return FairleadError("outcome_unknown", f"the agent did not respond: {problem or type(problem).__name__}")
+def _unanswered(problem: Exception, *, unread: bool = False) -> FairleadError:
+    error = FairleadError("outcome_unknown", f"the agent did not respond: {problem or type(problem).__name__}")
+    error._unread = unread
+    return error
 
 
 def _lines(pieces: Iterable[bytes]) -> Iterator[bytes]:
@@ -235,16 +254,18 @@ def _lines(pieces: Iterable[bytes]) -> Iterator[bytes]:
         yield from lines
 
 
-def _send(sock: socket.socket, request: bytes, unsent: Optional[queue.Queue[bytes]] = None) -> None:
+def _send(sock: socket.socket, request: bytes, unsent: Optional[queue.Queue[bytes]] = None) -> bool:
+    """Send a request, and report whether all of it was sent."""
     try:
         sock.sendall(request)
         while unsent is not None:
             piece = unsent.get()
             sock.sendall(b"%x\r\n%s\r\n" % (len(piece), piece))
             if not piece:
-                return
+                break
     except (BrokenPipeError, ConnectionResetError):
-        pass  # an agent can refuse a request before it has read all of it, and its answer says why
+        return False  # an agent can refuse a request before it has read all of it, and its answer says why
+    return True
 
 
 _connections: weakref.WeakSet[Connection] = weakref.WeakSet()
@@ -280,6 +301,7 @@ class Pool:
         for _ in range(MAX_CALLS):
             self._turns.put(None)
         self._idle: List[Connection] = []
+        self._draining = False  # as the latest answer has said
 
     @contextmanager
     def borrow(self) -> Iterator[Connection]:
@@ -304,7 +326,24 @@ class Pool:
         finally:
             self._keep(connection)
 
-    def call(self, method: str, path: str, body: bytes = b"", headers: Mapping[str, str] = {}) -> bytes:
+    def call(self, method: str, path: str, body: bytes = b"", headers: Mapping[str, str] = {}, *, repeatable: bool = False) -> bytes:
+        """Like :meth:`call_once`, but inside a handler it waits through an outage.
+
+        After a lost answer, it sends only a GET, a PUT or a ``repeatable`` request again.
+        """
+        if running.get() is None:
+            return self.call_once(method, path, body, headers)
+        repeatable = repeatable or method in ("GET", "PUT")
+        return patiently(lambda: self.call_once(method, path, body, self.offered(headers) if body else headers), self.path, repeatable=repeatable)
+
+    def offered(self, headers: Mapping[str, str]) -> Mapping[str, str]:
+        """Return the headers with which a handler sends a body.
+
+        A stopping agent can read a request and drop it, which looks like a lost answer. But it serves one whose body it has asked for.
+        """
+        return {**headers, "Expect": "100-continue"} if self._draining and running.get() else headers
+
+    def call_once(self, method: str, path: str, body: bytes = b"", headers: Mapping[str, str] = {}) -> bytes:
         """Send a request, and return the body of the answer."""
         self._turns.get()  # borrow() would cost every publish two generators, and an interrupted call closes its connection itself
         try:
@@ -323,6 +362,8 @@ class Pool:
             return Connection(self.path)
 
     def _keep(self, connection: Connection) -> None:
+        if state := connection.fields.get(b"fairlead-state"):
+            self._draining = state == b"draining"
         if len(self._idle) < MAX_CALLS:
             self._idle.append(connection)
 
