@@ -233,6 +233,9 @@ func (o *holdsModel) checkReasons() {
 	for _, t := range o.q.tenants {
 		o.require(t.spare.Doubtful() <= t.inFlight(), "only running jobs are doubtful", t.key)
 		doubtful += t.spare.Doubtful()
+		for _, s := range t.shares {
+			o.require(!t.busy || s.startsSlowly == (o.q.slowStarts(s) == 0), "a second review would change no hold", t.key, s.level)
+		}
 	}
 	o.require(doubtful == o.q.spare.rule.Doubtful(), "the doubtful jobs add up", doubtful)
 	o.require(status.Levels[0].Runnable+status.Levels[1].Runnable == 0 || o.q.KeepsSlots(), "a job that cannot start is not runnable", status.Held)

@@ -230,17 +230,20 @@ func (q *Queue) slowStarts(s *share) int {
 
 // mayTryAnotherKind reports whether the share's next job may start although the slow start holds its tenant. A job that is
 // not in memory counts as another kind, so that it is read.
+//
+// The answer must not depend on whether the share is held now, or each review would reverse the one before. A hold hides
+// the share's retries, and withdraws its offers of locks.
 func (q *Queue) mayTryAnotherKind(s *share) bool {
 	kinds := &q.spare.kinds
-	if s.tenant.spare.HasFailed(q.at) || kinds.Runs(s.key, spare.UnknownKind) || countIsolatedReady(&s.jobs.Counts) > 0 {
+	if s.tenant.spare.HasFailed(q.at) || kinds.Runs(s.key, spare.UnknownKind) || countIsolatedReady(&s.jobs.Counts) > 0 || s.locks.Blocked() > 0 {
 		return false
 	}
-	if m, line := q.firstMessage(s); m != nil {
-		return !kinds.Runs(s.key, m.Kind)
-	} else if line == nil && s.toReread() == 0 {
-		return false
+	isOther := func(m *Message) bool { return m == nil || !kinds.Runs(s.key, m.Kind) }
+	if seq := s.jobs.FirstReady(journal.Shared, s.requiredWithMoreSlots()); seq != 0 {
+		return isOther(q.rereads.get(seq))
 	}
-	return true
+	m, line := q.firstMessage(s)
+	return line != nil && isOther(m)
 }
 
 // noteKind tells the slow start the kind of a running job of the share.
