@@ -80,8 +80,9 @@ func TestACopyIsNotResentWithoutTheLeader(t *testing.T) {
 		r.mover()
 		r.finish()
 		time.Sleep(time.Minute)
+		before := r.lastStored()
 		(*trap.caught.Load())()
-		until(t, "the first write is stored", func() bool { return r.stored() == 1 })
+		until(t, "the first write is stored", func() bool { return r.lastStored() == before+1 }) // the leader may delete it at once
 		r.publish(0, "", "next")
 		if got := string(r.take(1)[0].Data); got != "next" {
 			t.Errorf("the job %q was delivered", got)

@@ -205,6 +205,16 @@ func (r *rig) stored() uint64 {
 	return info.State.Messages
 }
 
+// lastStored returns the highest sequence that the queue's stream has ever had.
+func (r *rig) lastStored() uint64 {
+	r.t.Helper()
+	info, err := r.wire.Subjects(testContext(r.t), r.names.Stream(r.q.Name), "")
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	return info.State.LastSeq
+}
+
 // take takes n messages as an app would, through the queue's leader.
 func (r *rig) take(n int) []*Message {
 	r.t.Helper()
