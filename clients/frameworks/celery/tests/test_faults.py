@@ -12,7 +12,7 @@ from world import PATIENCE, World, long, until
 
 
 class Crashes(World):
-    queues = {"celery": {}, "limited": {"timeout": "4s"}, "once": {"timeout": "2s", "retry": {"max_attempts": 1}}}
+    queues = {"celery": {"ack_wait": "5s"}, "limited": {"timeout": "4s"}, "once": {"timeout": "2s", "retry": {"max_attempts": 1}}}
 
     def test_a_killed_worker_repeats_only_tasks_with_late_acks(self):
         worker = self.worker("-c 2")
@@ -108,8 +108,19 @@ class Crashes(World):
         self.assertEqual([self.send("early", n).get(PATIENCE) for n in range(3)], [0, 1, 2])
         self.assertEqual((self.jobs(result)[0].state, self.jobs(result)[0].attempt), ("running", 1))
 
-        self.agent.stop()  # after its drain_timeout it takes the job away
+        self.agent.stop()  # it leaves the job with the worker
         self.start_agent()
+        self.assertEqual(self.send("early", "next").get(PATIENCE), "next")
+        job = self.jobs(result)[0]
+        self.assertEqual((job.state, job.attempt, bool(job.snooze_reason)), ("running", 1, False))
+
+        worker.process.send_signal(signal.SIGSTOP)  # this time the worker is too late to keep the job
+        try:
+            self.agent.stop()
+            self.start_agent()
+            until("the job is cut off", lambda: self.jobs(result)[0].attempts[0].ended_at)
+        finally:
+            worker.process.send_signal(signal.SIGCONT)
         until("the job comes again", lambda: "still runs" in self.jobs(result)[0].snooze_reason)
         self.open("restarted")
         self.assertEqual((result.get(PATIENCE), self.ended(result).state, self.starts().count("long")), ("long", "done", 1))
