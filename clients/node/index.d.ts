@@ -174,10 +174,12 @@ export interface WorkOptions {
   /** The agent's address. Default: `FAIRLEAD_SOCKET`, else `unix:///run/fairlead/agent.sock`, else that of `fairlead run --dev`. */
   socket?: string;
   /**
-   * Is told of each failed attempt, with its message: what the handler threw, including a Reject or a RetryAfter, or why the job was revoked.
+   * Is told of a job's error, with its message: what the handler threw, an invalid payload, or a timeout.
    * It runs in the handler's async context. Without a message, it is told that the agent is away or has trouble. Default: prints to stderr.
    */
   onError?: (error: unknown, message?: Message) => void;
+  /** Also gives `onError` each Reject, RetryAfter and lost lease. Otherwise those are printed to stderr. */
+  allFailures?: boolean;
 }
 
 /**

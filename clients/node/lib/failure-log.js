@@ -1,5 +1,5 @@
 'use strict';
-// The one line that each failed attempt leaves on stderr, unless the program has an onError.
+// The one line that each failed attempt leaves on stderr, unless it goes to the program's onError.
 const { clearTimeout, setTimeout } = require('./clock.js');
 const { log } = require('./log.js');
 const { unwrap, verdict } = require('./verdict.js');

@@ -58,21 +58,23 @@ class Runner {
   #handler;
   #onError;
   #hasHook; // only the program's own onError needs the context of its middleware, which is costly to follow
+  #allFailures;
   #socket;
 
   /**
    * @param {import('node:worker_threads').MessagePort} port
    * @param {import('./acks.js').Acks} acks
    * @param {Handler} handler
-   * @param {import('../index.js').WorkOptions['onError']} onError
+   * @param {Pick<import('../index.js').WorkOptions, 'onError' | 'allFailures'>} reporting
    * @param {string} socket
    */
-  constructor(port, acks, handler, onError, socket) {
+  constructor(port, acks, handler, { onError, allFailures }, socket) {
     this.#socket = socket;
     this.#port = port;
     this.#acks = acks;
     this.#handler = handler;
     this.#hasHook = Boolean(onError);
+    this.#allFailures = allFailures;
     this.#onError = onError ?? ((problem, message) => this.#log.print(problem, message));
   }
 
@@ -127,7 +129,7 @@ class Runner {
     const problem = new FairleadError(code, `message ${task.message.seq} of ${task.message.queue} was revoked: ${code}`);
     problem.stack = `${problem}`; // its frames are only this package's
     task.scope.runInAsyncScope(() => task.controller.abort(problem));
-    if (code !== 'cancelled' && code !== 'already_settled') this.#report(task, problem);
+    if (code !== 'cancelled' && code !== 'already_settled') this.#report(task, problem, code === 'timeout');
   }
 
   /** Answers after the next turn, in which revoked jobs that never started are settled. */
@@ -193,16 +195,21 @@ class Runner {
     } catch (problem) {
       const outcome = verdict(problem);
       this.#end(task, Message.completeVerdict(message, problem, outcome));
-      // A revocation has been reported already.
-      return outcome.result !== 'snooze' && !task.revoked ? this.#report(task, problem ?? new Error(`${problem}`)) : undefined;
+      if (outcome.result === 'snooze' || task.revoked) return undefined; // a revocation has been reported already
+      // A RetryAfter is the handler's decision and no error, unless it has used up the attempts. So is a Reject that this package has not made.
+      const isError = outcome.result === 'nack' ? !outcome.delay || message.attempt === message.maxAttempts : Boolean(outcome.cause);
+      return this.#report(task, problem ?? new Error(`${problem}`), isError);
     }
   }
 
   /**
-   * Reports a failed attempt inside the context in which its handler was called.
-   * @type {(task: Task, problem: unknown) => Promise<void>}
+   * Reports a failed attempt inside the context in which its handler was called. Unless the program asks for all failures, its onError
+   * gets only errors, and the other failures are logged.
+   * @type {(task: Task, problem: unknown, isError: boolean) => Promise<void> | void}
    */
-  #report({ job, scope, message }, problem) { return (job.scope ?? scope).runInAsyncScope(() => this.#tell(problem, message)); }
+  #report({ job, scope, message }, problem, isError) {
+    return (job.scope ?? scope).runInAsyncScope(() => (isError || this.#allFailures ? this.#tell(problem, message) : this.#log.print(problem, message)));
+  }
 
   /** @type {(token: string) => import('./steps.js').Host} */
   #stepHost(token) {

@@ -27,7 +27,7 @@ let mustExit = false; // a signal has come, for which the program has no listene
 // All copies of this package give the process the same name, by which the agent knows which jobs crash together.
 const PROCESS_NAME = Symbol.for('fairlead.process');
 
-async function work(capsule, handler, { signal, onError, middleware = [], ...options } = {}) {
+async function work(capsule, handler, { signal, onError, allFailures, middleware = [], ...options } = {}) {
   const handle = typeof handler === 'function' ? handler : byKind(Array.isArray(handler) ? indexByKind(handler) : handler);
   const settings = checked(capsule, options);
   const wrapped = around(middleware, handle);
@@ -35,7 +35,7 @@ async function work(capsule, handler, { signal, onError, middleware = [], ...opt
   deepenStacks();
   const { port1, port2 } = new MessageChannel();
   const ackMemory = Acks.memoryFor(settings.concurrency);
-  const worker = new Runner(port1, new Acks(ackMemory), wrapped, onError, settings.socket);
+  const worker = new Runner(port1, new Acks(ackMemory), wrapped, { onError, allFailures }, settings.socket);
   const stop = () => worker.stop();
   if (signal) {
     setMaxListeners(0, signal); // any number of workers may stop with it

@@ -23,6 +23,17 @@ test('onError runs in the context that middleware has given the handler', async 
   assert.deepEqual(told.sort(), [['fails', 'fails', undefined], ['hangs', 'hangs', 'timeout']]);
 });
 
+test('onError gets an invalid payload, but a Reject only with allFailures', async () => {
+  const never = { '~standard': { version: 1, validate: () => ({ issues: [{ message: 'no number' }] }) } };
+  const handlers = [defineJob('q', 'invalid', { input: never }).handle(() => {}), defineJob('q', 'rejects').handle(() => Promise.reject(new Reject('no')))];
+  for (const [allFailures, want] of [[false, ['invalid']], [true, ['invalid', 'rejects']]]) {
+    const told = [];
+    for (const kind of ['invalid', 'rejects']) await publish('q', {}, { kind });
+    await agent.work('q', handlers, { concurrency: 1, allFailures, onError: (_, { kind }) => told.push(kind) });
+    assert.deepEqual(told, want);
+  }
+});
+
 test('a timeout is reported although its handler blocks the thread until it returns', { skip: !process.env.LONG_TESTS }, async () => {
   const told = [];
   await publish('q', '', { key: 'acme', timeout: 1000 });

@@ -316,7 +316,7 @@ test('a revoked job stops repeating', async () => {
   });
   let thrown;
   await run((got) => steps(got, 'a').catch((error) => { thrown = error; }));
-  assert.deepEqual([thrown.code, ran, errors], ['lease_lost', [], [thrown]]);
+  assert.deepEqual([thrown.code, ran, errors], ['lease_lost', [], []]);
 });
 
 test('many parallel steps cause no warning', async () => {

@@ -79,7 +79,7 @@ test('what a handler throws says what becomes of the message', async () => {
     ['failed', 'nack', 'TypeError: boom', ''], ['text', 'nack', 'a text', ''], ['none', 'nack', 'undefined', ''],
     ['later', 'nack', 'busy', '5000ms'], ['bad', 'reject', 'malformed', ''],
   ]);
-  assert.deepEqual(told.map(([name]) => name), ['failed', 'text', 'none', 'later', 'bad']);
+  assert.deepEqual(told.map(([name]) => name), ['failed', 'text', 'none']);
   assert.deepEqual(agent.dead.map(({ data }) => `${data}`), ['bad']);
   for (const wrong of [-Infinity, NaN, Infinity, 'soon']) assert.throws(() => new RetryAfter(wrong), RangeError);
 });
@@ -168,7 +168,7 @@ test('a revoked message aborts its signal, with the reason', async () => {
   });
   await agent.until(() => worker.aborted && agent.running.size === 0);
   await worker.stop();
-  assert.deepEqual([worker.problems.map(({ code }) => code), agent.settled], [['lease_lost'], []]);
+  assert.deepEqual([worker.problems, agent.settled], [[], []]);
 });
 
 test('a signal that is first read after the revocation is aborted too, and a context can be copied and changed', async () => {
