@@ -209,6 +209,18 @@ func TestResizeAdviceForANewQueueThatDoesNotFit(t *testing.T) {
 	})
 }
 
+func TestResizeAdviceForSchedulesThatDoNotFit(t *testing.T) {
+	harness.Virtually(t, func(t *testing.T) {
+		q := startResized(t, "jetstream: {max_file_store: 64MB}", "limits: {max_bytes: 32MiB, max_schedules_per_key: 1}, storage: {journal_bytes: 8MiB, schedule_bytes: 32MiB}")
+		answer, text, err := q.Call(q.HTTP, "PUT", "/v1/queues/q/schedules/sync", nil, api.HeaderEvery, "1m")
+		if err != nil {
+			t.Fatal(err)
+		}
+		harness.Equal(t, "the status", answer.StatusCode, 503)
+		harness.WantText(t, string(text), `"reason":"store_full"`, "JetStream has no room for storage.schedule_bytes")
+	})
+}
+
 func TestResizeAdviceNamesUnusedStreams(t *testing.T) {
 	harness.Virtually(t, func(t *testing.T) {
 		const sizes = "limits: {max_bytes: 32MiB}, storage: {journal_bytes: 8MiB}"

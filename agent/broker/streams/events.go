@@ -76,7 +76,7 @@ func (s *Streams) eventPlan() plan {
 // that the stream exists, and returns [ErrNoEventStream] if it does not.
 func (s *Streams) EnsureEvents(ctx context.Context) error {
 	if !s.Fixed {
-		return s.ensure(ctx, s.eventPlan())
+		return s.ensureOnDemand(ctx, s.eventPlan())
 	}
 	_, err := s.wire.Stream(ctx, s.names.EventStream())
 	if errors.Is(err, jetstream.ErrStreamNotFound) {

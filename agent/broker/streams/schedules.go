@@ -33,7 +33,7 @@ var ErrNoScheduleStream = errors.New("the stream for schedules does not exist, a
 // stream, so that the queue still works for a NATS user without permission to use the stream.
 func (s *Streams) EnsureSchedules(ctx context.Context, q config.Queue) error {
 	if !s.Fixed {
-		return s.ensure(ctx, s.schedulePlan(q))
+		return s.ensureOnDemand(ctx, s.schedulePlan(q))
 	}
 	_, err := s.wire.Stream(ctx, s.names.ScheduleStream(q.Name))
 	if errors.Is(err, jetstream.ErrStreamNotFound) {

@@ -81,6 +81,16 @@ func lacksRoom(err error) bool {
 	return refusedWith(err, codeNoStorage, codeNoMemory, codeStreamTooLarge) || refusedWith(err, codeNoPeers) && strings.Contains(err.Error(), "insufficient")
 }
 
+// ensureOnDemand sets up a stream that an app's first call creates. If NATS has no room for it, the error wraps
+// [wire.ErrStoreFull], so the caller does not take it for an outage.
+func (s *Streams) ensureOnDemand(ctx context.Context, p plan) error {
+	err := s.ensure(ctx, p)
+	if lacksRoom(err) {
+		return wire.Explain(wire.ErrStoreFull, "JetStream has no room for %s. Give it more storage, or lower that size: %w", p.size.setting, err)
+	}
+	return err
+}
+
 // formatLimit formats a number of bytes, such as "1.25 GiB". Zero or less is "no limit".
 func formatLimit(bytes int64) string {
 	if bytes <= 0 {
