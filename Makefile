@@ -92,7 +92,7 @@ cluster: ## the chart against a real API server, and the alerts in a real Promet
 host: ## the package in an emulated Debian: its page, a power cut, a full disk, and upgrades from 0.8.0, 0.9.0 and 1.0.0
 	cd deploy/check && FAIRLEAD_HOST='$(CURDIR)/bin/host' go test -count=1 -timeout 90m -v -run '^TestOnAnEmulatedHost$$' ./release
 
-release: ## everything that a release consists of, into dist/; CLIENT=python|node|ruby builds only its packages, for this machine; PLATFORM=linux/amd64|all
+release: ## everything that a release consists of, into dist/; CLIENT=go|python|node|ruby builds only its packages, for this machine; PLATFORM=linux/amd64|all
 	cd deploy/release && go run . -o ../../dist -only "$(PLATFORM)" -client "$(CLIENT)"
 
 site: ## the documentation as a site that can be searched, into dist/site

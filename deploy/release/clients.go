@@ -9,8 +9,12 @@ import (
 )
 
 // languageSteps returns the steps that build the client and fairlead-bin for one language, or for all if client is
-// empty. It fails if a language's tool is missing. The Go client is part of the module, and needs no file.
+// empty. It fails if a language's tool is missing. The Go client is part of the module, and needs no file. A Go app gets
+// the binary from the archive or a system package.
 func (r *release) languageSteps(client string) ([]step, error) {
+	if client == "go" {
+		return []step{{"packages", r.packages}}, nil
+	}
 	var steps []step
 	for _, language := range []struct {
 		step
@@ -25,7 +29,7 @@ func (r *release) languageSteps(client string) ([]step, error) {
 		steps = append(steps, language.step)
 	}
 	if len(steps) == 0 {
-		return nil, fmt.Errorf("there are no packages for the client %q: choose python, node or ruby", client)
+		return nil, fmt.Errorf("there are no packages for the client %q: choose go, python, node or ruby", client)
 	}
 	return steps, nil
 }

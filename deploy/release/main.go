@@ -13,7 +13,7 @@ import (
 func main() {
 	dist := flag.String("o", "dist", "the folder to fill")
 	only := flag.String("only", "", "build for one platform, for instance linux/amd64, or for all")
-	client := flag.String("client", "", "build only the packages for python, node or ruby, by default for this machine")
+	client := flag.String("client", "", "build only the packages for go, python, node or ruby, by default for this machine")
 	flag.Parse()
 	if err := run(*dist, *only, *client); err != nil {
 		fmt.Fprintln(os.Stderr, "release:", err)

@@ -13,6 +13,7 @@ func TestABuildNeedsOnlyTheToolsOfItsLanguage(t *testing.T) {
 	const all = "[{linux amd64} {linux arm64} {darwin amd64} {darwin arm64}]"
 	here := fmt.Sprint([]platform{{runtime.GOOS, runtime.GOARCH}})
 	for _, c := range []struct{ tools, only, client, want string }{
+		{"", "", "go", here + " binaries notices archives packages checksums"},
 		{"python3", "", "python", here + " binaries notices archives python checksums"},
 		{"npm", "all", "node", all + " binaries notices archives node checksums"},
 		{"gem", "darwin/arm64", "ruby", "[{darwin arm64}] binaries notices archives ruby checksums"},

@@ -75,7 +75,7 @@ git init -q; git add .; git -c user.name=test -c user.email=test@example.com -c 
 		{"pip from git", pip + `"git+file://$CLONE#subdirectory=clients/python"`, firstPythonJob, false},
 		{"pip from a wheel", `python3 -m pip wheel "$CLONE/clients/python"; ` + pip + "*.whl", firstPythonJob, true},
 		{"pip from an sdist", `python3 -m venv tools; tools/bin/pip install build; tools/bin/python -m build --sdist --outdir . "$CLONE/clients/python"; ` + pip + "*.tar.gz", firstPythonJob, true},
-		{"npm from git", `npm install --prefix . "git+file://$CLONE"`, firstNodeJob, false},
+		{"npm from git", `npm install --prefix . --allow-git=all "git+file://$CLONE"`, firstNodeJob, false},
 		{"npm from a package", `npm pack "$CLONE/clients/node"; npm install --prefix . ./*.tgz`, firstNodeJob, true},
 		{"go from a clone", `go mod init app; go mod edit -replace github.com/fairlead/fairlead="$ROOT" -require github.com/fairlead/fairlead@v0.0.0`, firstGoJob, true},
 	} {
