@@ -25,7 +25,7 @@ func TestInitWritesTheRecommendedSettingsOnce(t *testing.T) {
 		t.Fatal(err, warnings)
 	}
 	if q := cfg.Queues[0]; !q.FairShare.Enabled || q.Levels != 3 || q.History == nil || q.Plans[config.DefaultPlan].InFlight == 0 || q.Storage.Replicas != 3 ||
-		!q.AppCancel || q.Limits.MaxSchedulesPerKey == 0 {
+		!q.AppCancelSingle || q.Limits.MaxSchedulesPerKey == 0 {
 		t.Errorf("the queue is %+v", q)
 	}
 

@@ -16,7 +16,7 @@ queues:
     unknown_kind_grace: 15m          # a new kind of job waits for the deploy that brings its handler
     steps: true                      # let jobs store steps, and resume where they stopped
     dead_letters: {overflow: ring}   # when failed jobs fill their room, the oldest are dropped
-    # app_cancel: true               # let apps cancel jobs, and not only operators
+    # app_cancel: single             # let apps cancel one job at a time, and not only operators
     # timeout: 30m                   # a run that takes longer fails, whatever limit its framework has
     # plans:
     #   default: {in_flight: 10}     # the most jobs that one tenant runs at a time, on all workers together
