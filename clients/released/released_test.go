@@ -199,6 +199,7 @@ func node(s *suite) {
 			s.rewrite(file, "test('"+test+"'", "test.skip('"+test+"'")
 		}
 	}
+	s.env = []string{"LONG_TESTS=1"} // so that only the excluded tests are skipped
 	out, err := s.run(s.tree+"/clients/node", "node", append([]string{"--test", "--test-timeout=120000", "--test-reporter=tap"}, files...)...)
 	if err != nil || !s.ranAll(nodeFiles, `(?m)^test[(.]`, `(?m)^# tests (\d+)`, out) || !strings.Contains(out, fmt.Sprintln("# skipped", len(s.excluded))) {
 		s.Errorf("%v\n%s", err, out)
