@@ -80,9 +80,12 @@ func TestACopyIsNotResentWithoutTheLeader(t *testing.T) {
 		r.mover()
 		r.finish()
 		time.Sleep(time.Minute)
-		before := r.lastStored()
+		_, before := r.streamState()
 		(*trap.caught.Load())()
-		until(t, "the first write is stored", func() bool { return r.lastStored() == before+1 }) // the leader may delete it at once
+		until(t, "the first write is stored", func() bool {
+			_, last := r.streamState() // the leader may delete the message at once
+			return last == before+1
+		})
 		r.publish(0, "", "next")
 		if got := string(r.take(1)[0].Data); got != "next" {
 			t.Errorf("the job %q was delivered", got)

@@ -198,21 +198,18 @@ func (r *rig) backlog(n int, subject string) {
 // stored counts the messages in the queue's stream.
 func (r *rig) stored() uint64 {
 	r.t.Helper()
-	info, err := r.wire.Subjects(testContext(r.t), r.names.Stream(r.q.Name), "")
-	if err != nil {
-		r.t.Fatal(err)
-	}
-	return info.State.Messages
+	messages, _ := r.streamState()
+	return messages
 }
 
-// lastStored returns the highest sequence that the queue's stream has ever had.
-func (r *rig) lastStored() uint64 {
+// streamState returns the number of messages in the queue's stream, and the highest sequence that it has ever had.
+func (r *rig) streamState() (messages, lastSeq uint64) {
 	r.t.Helper()
 	info, err := r.wire.Subjects(testContext(r.t), r.names.Stream(r.q.Name), "")
 	if err != nil {
 		r.t.Fatal(err)
 	}
-	return info.State.LastSeq
+	return info.State.Messages, info.State.LastSeq
 }
 
 // take takes n messages as an app would, through the queue's leader.
