@@ -15,6 +15,7 @@ import (
 
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/fairlead/fairlead/agent"
 	"github.com/fairlead/fairlead/integration/internal/checker"
 	"github.com/fairlead/fairlead/integration/internal/harness"
 	"github.com/fairlead/fairlead/internal/longtest"
@@ -121,6 +122,9 @@ func startCheckedFleet(t *testing.T, plan checker.Plan, binary string) *checkedF
 		}
 		f.files[i] = harness.Settings{NATS: url, Dir: harness.TempDir(t), Binary: binary,
 			YAML: fmt.Sprintf("agent: {id: %s, drain_timeout: 100ms}\n%s", checker.AgentID(i), plan.Settings())}
+		if os.Getenv("FAIRLEAD_RELEASE") == "" {
+			f.files[i].Flags = []string{"--sigint-restarts"}
+		}
 		f.agents[i] = harness.StartAgent(t, f.files[i])
 	}
 	return f
@@ -154,6 +158,18 @@ func (f *checkedFleet) Restart(agent int, kill bool) {
 		a.Wait(harness.Timeout) // its exit code says whether apps still held jobs
 	}
 	f.agents[agent] = harness.StartAgent(f.t, f.files[agent])
+}
+
+func (f *checkedFleet) AnnounceRestart(i int) {
+	switch a := f.agents[i]; {
+	case !f.alive(i):
+	case f.Virtual():
+		a.BeginStop(agent.StopToRestart)
+	default:
+		a.Signal(syscall.SIGINT)
+	}
+	f.agents[i].Wait(harness.Timeout)
+	f.agents[i] = harness.StartAgent(f.t, f.files[i])
 }
 
 func (f *checkedFleet) StopUntil(end time.Time) {

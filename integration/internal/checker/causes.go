@@ -202,7 +202,7 @@ func (o *oracle) timeLimit(p *pull) time.Duration {
 
 // earliestAgentLoss returns the earliest time at which the agent that holds the delivery might have stopped, or might
 // have been presumed dead. Only half of ack_wait counts as safe, because a busy machine can silence an agent at any
-// time, and the agent's last heartbeat can be older than the pull.
+// time, and the agent's last heartbeat can be older than the pull. An announced restart takes no job from the app.
 func (o *oracle) earliestAgentLoss(d *delivery) moment {
 	until := d.pull.taken.from + o.queue.ackWait/2
 	for _, f := range o.faults {

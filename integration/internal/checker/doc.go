@@ -2,8 +2,8 @@
 // promises of the manual.
 //
 // A seed determines a [Plan], which has a few queue definitions and a script of steps for each queue. The operations of
-// a step run concurrently, and so do the scripts. Some operations stop or kill a leader, restart or freeze NATS, or fail a
-// journal record.
+// a step run concurrently, and so do the scripts. Some operations stop, restart or kill a leader, restart or freeze
+// NATS, or fail a journal record.
 // [Plan.Run] records every call in a history, with its start time, its end time and its response. After the scripts, it
 // empties each queue and reads the queue once more. The rules then check the history.
 //

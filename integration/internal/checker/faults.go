@@ -16,6 +16,7 @@ type faultKind string
 const (
 	agentStopped    faultKind = "stop and start"
 	agentKilled     faultKind = "kill and start"
+	agentRestarted  faultKind = "announce a restart of"
 	brokerRestarted faultKind = "stop and start NATS"
 	brokerFrozen    faultKind = "freeze NATS"
 	brokerFilled    faultKind = "fill NATS"
@@ -23,6 +24,11 @@ const (
 	fleetStopped    faultKind = "stop all agents"
 	backupRestored  faultKind = "back up and restore"
 )
+
+// hitsOneAgent reports whether the fault ends one agent, and starts it again.
+func (k faultKind) hitsOneAgent() bool {
+	return k == agentStopped || k == agentKilled || k == agentRestarted
+}
 
 // A fault is the record of an injected failure. Its span ends when the affected agent or server responds again.
 type fault struct {
@@ -37,13 +43,16 @@ func AgentID(agent int) string { return fmt.Sprint("agent", agent) }
 // NATS takes long, so it is chosen mainly for queues with a job timeout that the freeze can exceed.
 func drawFault(t *rapid.T, st *messageStyle) stepAction {
 	kind := oneOf(t, agentStopped, agentStopped, agentStopped, agentKilled, agentKilled, brokerRestarted)
+	if kind == agentStopped && !st.queue.forRelease && oneIn(t, 2) {
+		kind = agentRestarted
+	}
 	if st.queue.timeout > time.Second && oneIn(t, 2) || oneIn(t, 30) {
 		kind = brokerFrozen
 	}
 	follower := oneIn(t, 5)
 	return stepAction{name: string(kind), run: func(s *session) {
 		victim := 0
-		if kind == agentStopped || kind == agentKilled {
+		if kind.hitsOneAgent() {
 			if status, ok := s.readStatus(0); ok && (status.Leader == AgentID(1)) != follower {
 				victim = 1
 			}
@@ -62,6 +71,8 @@ func (r *run) inject(kind faultKind, agent int) {
 		r.recordFault(kind, agent, func() { r.fleet.FreezeNATS(freezeDuration) })
 	case brokerFilled:
 		r.recordFault(kind, agent, func() { r.fleet.FillNATS(freezeDuration) })
+	case agentRestarted:
+		r.recordFault(kind, agent, func() { r.fleet.AnnounceRestart(agent) })
 	default:
 		r.recordFault(kind, agent, func() { r.fleet.Restart(agent, kind == agentKilled) })
 	}
@@ -77,7 +88,7 @@ func (r *run) recordFault(kind faultKind, agent int, cause func()) {
 	r.injecting <- struct{}{}
 	defer func() { <-r.injecting }()
 	c := &call{agent: agent, text: "FAULT: " + string(kind)}
-	if kind == agentStopped || kind == agentKilled {
+	if kind.hitsOneAgent() {
 		c.text += " " + AgentID(agent)
 	}
 	c.from = r.now()

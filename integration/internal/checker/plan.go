@@ -75,7 +75,7 @@ func draw(seed int, forRelease bool) Plan {
 		p.Distance = oneOf(t, 0, 250*time.Microsecond, time.Millisecond)
 		if !forRelease {
 			for range oneOf(t, 0, 1, 2) {
-				p.pipelineFaults = append(p.pipelineFaults, oneOf(t, agentStopped, agentKilled, brokerRestarted, brokerFilled))
+				p.pipelineFaults = append(p.pipelineFaults, oneOf(t, agentStopped, agentRestarted, agentKilled, brokerRestarted, brokerFilled))
 			}
 			p.restores = oneIn(t, 2)
 		}

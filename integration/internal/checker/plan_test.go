@@ -48,7 +48,7 @@ func TestTwentySeedsDrawEveryOperation(t *testing.T) {
 	for seed := range 20 {
 		all.WriteString(outline(Draw(seed + 1)))
 	}
-	names := []string{string(agentStopped), string(agentKilled), string(brokerRestarted), string(brokerFrozen)}
+	names := []string{string(agentStopped), string(agentKilled), string(agentRestarted), string(brokerRestarted), string(brokerFrozen)}
 	for _, op := range operations {
 		names = append(names, op.name)
 	}

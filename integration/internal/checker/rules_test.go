@@ -326,6 +326,12 @@ var ruleCases = []struct {
 		s.fault(either(legal, agentStopped, agentKilled))
 		s.deliver(p, 2)
 	}},
+	{"an announced restart takes a job from its app", promiseOneHolder, func(s *historyBuilder, legal bool) {
+		p := s.publish(message{})
+		s.deliver(p, 1)
+		s.fault(either(legal, agentStopped, agentRestarted))
+		s.deliver(p, 2)
+	}},
 	{"an attempt is skipped", promiseAttempts, func(s *historyBuilder, legal bool) {
 		p := s.publish(message{})
 		if legal {

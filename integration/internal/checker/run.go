@@ -28,6 +28,8 @@ type Fleet interface {
 	Dial(ctx context.Context, agent int, admin bool) (net.Conn, error)
 	// Restart kills an agent or stops it cleanly, and starts it again.
 	Restart(agent int, kill bool)
+	// AnnounceRestart restarts an agent as its service does, so that the running jobs stay with their workers.
+	AnnounceRestart(agent int)
 	// StopUntil stops both agents cleanly, and starts them again at the given time.
 	StopUntil(time.Time)
 	// RestartNATS stops the server cleanly, and starts it again.

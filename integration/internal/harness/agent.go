@@ -52,6 +52,8 @@ type Settings struct {
 	Dashboard string
 	// Env lists NAME=value pairs to add to the test's environment.
 	Env []string
+	// Flags lists further flags of "fairlead run". A virtual agent has no command line, and ignores them.
+	Flags []string
 	// Binary is the program to run. The default is the binary under test.
 	Binary string
 }
@@ -88,7 +90,7 @@ func Launch(t *testing.T, s Settings) *Agent {
 		a.Process = startVirtualAgent(t, "agent "+s.ID, file)
 		return a
 	}
-	a.Process = Start(t, "agent "+s.ID, exec.Command(cmp.Or(s.Binary, Fairlead), "run", "--config", file), s.Env...)
+	a.Process = Start(t, "agent "+s.ID, exec.Command(cmp.Or(s.Binary, Fairlead), append([]string{"run", "--config", file}, s.Flags...)...), s.Env...)
 	return a
 }
 
