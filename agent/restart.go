@@ -55,8 +55,8 @@ func (a *Agent) DrainToStop(ctx context.Context, cause StopCause) error {
 	leaves := true
 	switch cause {
 	case StopToRestart:
-	case StopWithCommand:
-		leaves = !a.o.Temporary
+	case StopWithCommand: // if no agent follows, any other agent would start the job before its worker has given up
+		leaves = !a.o.Temporary && (embedded || len(a.node.Group.Peers()) == 0)
 	case StopOnFailure: // the server may be stuck, so no job can be returned
 		leaves = embedded
 	default: // no other agent can take the jobs of an embedded server, so returning them would only make them run twice
