@@ -20,6 +20,8 @@ type adopter interface {
 	AdoptInto(m *broker.Message, capsule string, done func(api.Status, Owner, time.Duration))
 	// JoinWorker counts the adopted job m among the jobs of a worker process.
 	JoinWorker(m *broker.Message, w *inflight.Worker)
+	// Wake tells the capsules of a queue that they may have a free slot.
+	Wake(queue string)
 }
 
 // withoutCapsules is the adopter for any other [Leaders], and the [Owner] of its jobs.
@@ -29,6 +31,7 @@ func (l withoutCapsules) AdoptInto(m *broker.Message, _ string, done func(api.St
 	l.Adopt(m, func(st api.Status) { done(st, l, 0) })
 }
 func (withoutCapsules) JoinWorker(*broker.Message, *inflight.Worker) {}
+func (withoutCapsules) Wake(string)                                  {}
 func (withoutCapsules) Released(string, int, queue.Result)           {}
 
 func adopterOf(l Leaders) adopter {

@@ -9,8 +9,13 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// minOutage is the shortest time without an agent after which the clients revoke a job by themselves.
-const minOutage = 30 * time.Second
+const (
+	// minOutage is the shortest time without an agent after which the clients revoke a job by themselves.
+	minOutage = 30 * time.Second
+	// reconnectPatience is how long an inherited job keeps its capsule's slot for a worker that has not reconnected. The
+	// clients try at least once a second.
+	reconnectPatience = 3 * time.Second
+)
 
 // ExpectStop tells the registry that the agent has been told to stop. A session that ends from now on has ended with the
 // agent, so its jobs use no attempt.
@@ -132,8 +137,21 @@ func (b *Book) Inherit(note handover.Note, ackWait func(queue string) time.Durat
 			if e.unclaimed {
 				e.deadline = b.now() + patience
 				b.scheduleExpiryLocked(e.deadline)
+				time.AfterFunc(reconnectPatience, func() { b.freeSlotIfAbandoned(e) })
 			}
 		}
 		b.adopt(job.Token, m, awaitWorker, func(api.Status) {})
+	}
+}
+
+// freeSlotIfAbandoned keeps the inherited job of a worker that has not reconnected from holding up its capsule. That worker
+// has probably ended. The job itself still waits for ack_wait, because it must not run twice.
+func (b *Book) freeSlotIfAbandoned(e *entry) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if e.state == live && e.unclaimed && e.detached() && b.processes[e.mark] == nil && !b.closed {
+		m := e.m
+		m.Job.Vacate()
+		b.loops.Go(func() { b.adopter.Wake(m.Queue) })
 	}
 }

@@ -220,6 +220,36 @@ func TestALeftJobUsesNoAttemptIfNoAgentFollows(t *testing.T) {
 	})
 }
 
+// No agent may follow on the socket. The other agent would then start the job while its first handler is still running.
+func TestTheStopOfACommandReturnsJobsThatAnotherAgentCanTake(t *testing.T) {
+	harness.Virtually(t, func(t *testing.T) {
+		s := startStopScene(t, false, true)
+		other := harness.StartAgent(t, harness.Settings{YAML: stopYAML, NATS: s.settings.NATS})
+		app, _ := other.SessionApp("locked")
+		app.Pull(1, 3*time.Second)
+		s.a.BeginStop(agent.StopWithCommand)
+		s.session.AwaitRevoked(t, s.jobs[0], api.RevokedExpired)
+		harness.Equal(t, "the other agent's job", fmt.Sprint(harness.Payloads(app.Pull(1, 5*time.Second))), "[first]")
+	})
+}
+
+func TestALeftJobHoldsItsSlotOnlyWhileItsWorkerIsThere(t *testing.T) {
+	for _, returns := range []bool{false, true} {
+		harness.RunVirtually(t, fmt.Sprint("the worker returns late: ", returns), func(t *testing.T) {
+			s := startStopScene(t, true, true)
+			s.restart(agent.StopOrRestart, func() {})
+			want := "[second]"
+			if returns {
+				time.Sleep(10 * time.Second)
+				s.reconnect()
+				time.Sleep(time.Millisecond)
+				want = "[]"
+			}
+			harness.Equal(t, "the jobs of a new worker", fmt.Sprint(harness.Payloads(s.a.App("one-slot").Pull(1, 5*time.Second))), want)
+		})
+	}
+}
+
 // The clients revoke their jobs by themselves after a lease without an agent, and nack them afterwards.
 func TestOnlyTheNackAfterALongStopIsExcused(t *testing.T) {
 	for away, attempts := range map[time.Duration]int{time.Minute: 1, 6 * time.Minute: 2} {

@@ -53,18 +53,23 @@ func (j *Job) AssignAdopted(load *Load) {
 	}
 }
 
-// Join adds an adopted job to the worker that runs it, which becomes known only when that worker reconnects. Call it on
-// the goroutine that owns the job's table.
+// Join adds an adopted job to the worker that runs it, which becomes known only when that worker reconnects. If the
+// job has been vacated meanwhile, it takes its slot again. Call Join on the goroutine that owns the job's table.
 func (j *Job) Join(w *Worker) {
-	if j.load == nil || j.worker != nil || j.removed || j.settling || !w.admit(j.risk) {
+	if j.load == nil || j.worker != nil || j.removed || j.settling {
 		return
 	}
-	j.worker = w
-	w.unsettled.Add(1)
+	if j.vacated.Swap(false) {
+		j.load.busy.Add(1)
+	}
+	if w.admit(j.risk) {
+		j.worker = w
+		w.unsettled.Add(1)
+	}
 }
 
-// Vacate records that the job's handler has ended, so that its capsule can fetch the next job. Any goroutine may call
-// it, also with a nil job.
+// Vacate records that the job's handler has ended, or that its worker seems to be gone, so that its capsule can fetch the
+// next job. Any goroutine may call it, also with a nil job.
 func (j *Job) Vacate() {
 	if j != nil && j.load != nil && !j.vacated.Swap(true) {
 		j.load.busy.Add(-1)

@@ -70,3 +70,6 @@ func (n *Node) capsuleForAdopted(name, queue string) (c *capsule.Capsule, lease 
 func (st settler) JoinWorker(m *broker.Message, w *inflight.Worker) {
 	st.node.Member(m.Queue).Post(func(*leader.Member) { m.Job.Join(w) })
 }
+
+// Wake tells the capsules of a queue that they may have a free slot.
+func (st settler) Wake(queue string) { st.node.wakeCapsules(queue) }
