@@ -32,9 +32,7 @@ func (l *leader) handleDeliveryQuery(d *DeliveryQuery, reply func(*Answer)) {
 		l.commit(func() { reply(l.stampAnswer(Answer{Delivery: a})) })
 		return
 	}
-	if d.GiveWay { // the job is between two steps
-		l.q.NoteProgress(now)
-	}
+	l.q.NoteProgress(now) // the job is between two steps
 	a.GiveWay = d.GiveWay && l.q.GiveWay(now, d.Seq)
 	reply(l.stampAnswer(Answer{Delivery: a}))
 }

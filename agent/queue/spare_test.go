@@ -180,7 +180,7 @@ func TestTheStatusNamesWhatFreesSlots(t *testing.T) {
 		s.reportFor(stuckAfter, 3)
 		expect.Equal(t, "the advice", s.q.Pulse(s.now).Suggestion, `queue q: slow jobs of tenant "busy" hold 3 of the 3 busy slots while other tenants wait. `+
 			"Turns cannot free a slot: "+want+" limit the tenant with a plan's in_flight. "+
-			"No setting ends a job that is running, so then restart the workers, and kill any that does not stop. Their jobs return to the queue")
+			"No setting ends a job that is running, so then restart the workers, and kill any that does not stop. Their jobs return to the queue, unless they have no attempt left")
 	}
 }
 

@@ -31,7 +31,7 @@ func TestAStallIsReportedAndItsAdviceWorks(t *testing.T) {
 		time.Sleep(15 * time.Second)
 		harness.Equal(t, "the warnings", warningsOf(a), `queue q: no job has started or ended for five minutes, while other tenants wait. Of its 4 busy slots, `+
 			`tenant "busy" holds 4. To free them, set a timeout, or limit the tenant with a plan's in_flight. No setting ends a job that is running, `+
-			`so then restart the workers, and kill any that does not stop. Their jobs return to the queue`)
+			`so then restart the workers, and kill any that does not stop. Their jobs return to the queue, unless they have no attempt left`)
 		_, _, code := harness.Command(t, a, "status", "--fail-on-warning")
 		harness.Equal(t, "the exit code", code, 1)
 
@@ -55,7 +55,7 @@ func TestWhichQueuesAreReportedAsStalled(t *testing.T) {
 	harness.Virtually(t, func(t *testing.T) {
 		want := map[string]string{
 			"unserved": "no worker asks for them", "fifo": `tenant "a" holds 1`, "repeats": `tenant "a" holds 1`, "starved": "its workers are stuck in queue hangs",
-			"paused": "", "rated": "", "progresses": "", "alone": "", "hangs": "", "empty": "",
+			"paused": "", "rated": "", "progresses": "", "steps": "", "alone": "", "hangs": "", "empty": "",
 		}
 		a := harness.StartAgent(t, harness.Settings{NATS: harness.StartNATS(t).URL, YAML: `
 queues:
@@ -67,15 +67,20 @@ queues:
   - {name: paused}
   - {name: rated, limits: {rate: 1/h}}
   - {name: progresses, fair_share: true}
+  - {name: steps, fair_share: true, steps: true}
   - {name: alone, fair_share: true}
   - {name: empty}
 `})
 		a.AdminCall(http.MethodPost, "/v1/queues/paused/pause", "", new(any))
-		hang := func(_ context.Context, m *client.Message) error {
+		hang := func(ctx context.Context, m *client.Message) error {
 			for i := 0; t.Context().Err() == nil && m.Queue != "rated"; i++ {
 				switch m.Queue {
 				case "progresses":
 					m.SetProgress(i)
+				case "steps":
+					if _, err := client.Step(ctx, m, fmt.Sprint(i), func(context.Context) (int, error) { return i, nil }); err != nil {
+						return err
+					}
 				case "repeats":
 					m.SetProgress(0)
 				}
@@ -83,14 +88,14 @@ queues:
 			}
 			return nil
 		}
-		for _, queue := range []string{"unserved", "fifo", "repeats", "hangs", "paused", "rated", "progresses", "alone"} {
+		for _, queue := range []string{"unserved", "fifo", "repeats", "hangs", "paused", "rated", "progresses", "steps", "alone"} {
 			a.Publish(queue, "", api.HeaderKey, "a")
 		}
-		for _, capsule := range []string{"fifo", "repeats", "queues:hangs,starved", "rated", "progresses", "alone"} {
+		for _, capsule := range []string{"fifo", "repeats", "queues:hangs,starved", "rated", "progresses", "steps", "alone"} {
 			runWorker(t, a, capsule, 1, hang)
 		}
 		time.Sleep(time.Second)
-		for _, queue := range []string{"fifo", "repeats", "starved", "rated", "progresses"} {
+		for _, queue := range []string{"fifo", "repeats", "starved", "rated", "progresses", "steps"} {
 			a.Publish(queue, "", api.HeaderKey, "b")
 		}
 		a.Publish("alone", "", api.HeaderKey, "a")

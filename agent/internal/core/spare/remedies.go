@@ -28,7 +28,7 @@ func Remedies(def *config.Queue, plan string) string {
 	if def.Plans[plan].InFlight == 0 && def.ConcurrencyPerKey == 0 && !def.OrderedKeys && !def.SingleActiveConsumer {
 		steps = append(steps, "limit the tenant with a plan's in_flight")
 	}
-	const restart = "restart the workers, and kill any that does not stop. Their jobs return to the queue"
+	const restart = "restart the workers, and kill any that does not stop. Their jobs return to the queue, unless they have no attempt left"
 	if len(steps) == 0 {
 		return restart
 	}

@@ -13,7 +13,7 @@ func (n *Node) StallWarning(name string, at *queue.Pulse) string {
 		return at.Stall.Warning
 	}
 	if workers, _ := n.Group.Rivals(name, ""); len(workers) == 0 {
-		return fmt.Sprintf("queue %s: jobs have waited for five minutes, and no worker asks for them. Start a worker, or pause the queue while it is meant to have none", name)
+		return fmt.Sprintf("queue %s: jobs have waited for five minutes, and no worker asks for them. Start a worker, restart one whose handlers hang, or pause the queue while it is meant to have none", name)
 	}
 	for settings, c := range n.Readers(name) {
 		if c.Status().InFlight == 0 {

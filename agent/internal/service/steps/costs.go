@@ -58,6 +58,9 @@ func (svc *Service) PutStepWithCost(ctx context.Context, m *broker.Message, step
 	if err != nil {
 		return nil, false, err
 	}
+	if created {
+		svc.showProgress(r.stream, m)
+	}
 	return stored.Value, created, svc.correctCosts(ctx, m, stored)
 }
 

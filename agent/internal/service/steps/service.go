@@ -21,8 +21,12 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// giveWayTimeout is how long a job waits for the leader to say whether it should give way.
-const giveWayTimeout = 500 * time.Millisecond
+const (
+	// giveWayTimeout is how long a job waits for the leader to say whether it should give way.
+	giveWayTimeout = 500 * time.Millisecond
+	// progressInterval is how often at most a queue's leader is told that a long job has stored a step.
+	progressInterval = 10 * time.Second
+)
 
 // Service stores the steps of the jobs that run at this agent. It implements socket.Steps, and must observe the agent's
 // deliveries. It is safe for concurrent use.
@@ -98,6 +102,18 @@ func (svc *Service) GiveWay(ctx context.Context, m *broker.Message) bool {
 	defer cancel()
 	answer, err := svc.node.Member(m.Queue).Do(ctx, deliveryQuery(m, true))
 	return err == nil && answer.Delivery != nil && answer.Delivery.GiveWay
+}
+
+// showProgress tells the leader that the running job m has stored a step, so that its queue does not count as stalled.
+// The leader does not see steps, but takes any question about a running job as progress. showProgress does not block.
+func (svc *Service) showProgress(s *stream, m *broker.Message) {
+	now := time.Now()
+	if last := s.progressShownAt.Load(); now.Sub(m.Assigned) < progressInterval || now.Sub(time.Unix(0, last)) < progressInterval ||
+		!s.progressShownAt.CompareAndSwap(last, now.UnixNano()) {
+		return
+	}
+	query := deliveryQuery(m, false)
+	svc.node.Member(m.Queue).Post(func(member *leader.Member) { member.Do(query, func(*leader.Answer) {}) })
 }
 
 func deliveryQuery(m *broker.Message, giveWay bool) leader.Do {

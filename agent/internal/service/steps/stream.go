@@ -35,6 +35,8 @@ type stream struct {
 	reserve reserve
 	cleaner cleaner
 	sweeps  singleflight.Group
+	// progressShownAt is when the leader was last told of a new step, in Unix nanoseconds; see Service.showProgress.
+	progressShownAt atomic.Int64
 
 	mu         sync.Mutex
 	begun      uint64                        // how many sweeps have begun
