@@ -11,20 +11,28 @@ import (
 )
 
 // tabLanguages maps the titles of the tabs in a page that is read per tab to the value of $language.
-var tabLanguages = map[string]string{"Python": "python", "TypeScript": "ts"}
+var tabLanguages = map[string]string{"Python": "python", "TypeScript": "ts", "Go": "go"}
 
-// readings returns the page as each of its readers sees it: once, or once for each tab.
+// readings returns the page as each of its readers sees it: once, or once for each title that its tabs have.
 func readings(p *page) ([]*page, error) {
 	if !p.PerTab {
 		return []*page{p}, nil
 	}
+	tabs := map[string]bool{}
 	for _, b := range p.Blocks {
-		if b.Tab != "" && tabLanguages[b.Tab] == "" {
+		if b.Tab == "" {
+			continue
+		}
+		if tabLanguages[b.Tab] == "" {
 			return nil, fmt.Errorf("%s:%d: no reading runs the tab %s", p.Name, b.Line, b.Tab)
 		}
+		tabs[b.Tab] = true
+	}
+	if len(tabs) == 0 {
+		return nil, fmt.Errorf("%s is read per tab, but has no tabs", p.Name)
 	}
 	var all []*page
-	for _, tab := range slices.Sorted(maps.Keys(tabLanguages)) {
+	for _, tab := range slices.Sorted(maps.Keys(tabs)) {
 		setLanguage := block{Lang: "sh", Hidden: true, Text: "language=" + tabLanguages[tab] + "\n"}
 		seen := slices.DeleteFunc(slices.Clone(p.Blocks), func(b block) bool { return b.Tab != "" && b.Tab != tab })
 		all = append(all, &page{Name: p.Name + " in " + tab, Given: p.Given, Blocks: append([]block{setLanguage}, seen...)})
@@ -55,5 +63,7 @@ func TestAReadingSkipsTheOtherTab(t *testing.T) {
 		return strings.Join(words, " ")
 	}
 	harness.Equal(t, "what is typed", typed(text), "language=python python3 both language=ts node both")
-	harness.Equal(t, "with a third tab", typed(text+tab("Ruby", "ruby")), "p:22: no reading runs the tab Ruby")
+	harness.Equal(t, "with a tab for Go", typed(text+tab("Go", "vet")), "language=go both vet language=python python3 both language=ts node both")
+	harness.Equal(t, "with an unknown tab", typed(text+tab("Ruby", "ruby")), "p:22: no reading runs the tab Ruby")
+	harness.Equal(t, "without tabs", typed("<!-- doc: read per tab -->\n```sh\nboth\n```\n"), "p is read per tab, but has no tabs")
 }

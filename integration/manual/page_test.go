@@ -30,8 +30,8 @@ import (
 //	<!-- doc: file NAME -->          the next block is the text of this file: it is written into the folder
 //	<!-- doc: schema NAME -->        the next block is JSON of this schema of docs/openapi.yaml
 //	<!-- doc: given NAME -->         the page needs NAME; the test decides what it is
-//	<!-- doc: read per tab -->       the page has tabs for Python and TypeScript, and is read once for each. A reading skips
-//	                                 the blocks in the other tab. In hidden blocks, $language is python or ts
+//	<!-- doc: read per tab -->       the page has tabs for Python, TypeScript or Go, and is read once for each. A reading skips
+//	                                 the blocks in the other tabs. In hidden blocks, $language is python, ts or go
 //	<!-- doc: not run: REASON -->    the next block, and its output, are for reading only
 //	<!-- doc: example NAME -->       the next four blocks are one example in Python, TypeScript, Go and Ruby
 //	<!-- doc: each
@@ -49,7 +49,7 @@ import (
 type page struct {
 	Name   string
 	Given  []string // what it asks for with a given directive
-	PerTab bool     // it is read once for each of tabLanguages
+	PerTab bool     // it is read once for each language of its tabs
 	Blocks []block
 }
 

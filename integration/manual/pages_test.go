@@ -109,6 +109,7 @@ func read(t *testing.T, p *page) {
 		`pip install --no-index --find-links "$DIST" fairlead-bin fairlead-client`, "export PYTHONPATH=$REPOSITORY/clients/python", // deploy/check/release runs these two lines
 		`npm install "$DIST"/fairlead-bin-[0-9]*.tgz "$DIST"/fairlead-node-*.tgz`, "mkdir node_modules && ln -s $REPOSITORY/clients/node node_modules/fairlead",
 		"pip install ./clients/python", "export PYTHONPATH=$REPOSITORY/clients/python", // client_install_test.go installs from a clone
+		"go run first.go", "go run $PWD/first.go",
 		"go run ./worker", "go run $PWD/worker/main.go",
 		"127.0.0.1:9464", fmt.Sprintf("127.0.0.1:%d", harness.FreePort(t)),
 		"127.0.0.1:9465", fmt.Sprintf("127.0.0.1:%d", harness.FreePort(t)),

@@ -51,10 +51,10 @@ serve() { # starts a server that goes on until the end of the page; for hidden b
 `
 
 // wrappers are commands that blocks meet in place of the real ones: an answer of curl's that is an error fails, unless
-// ANY_ANSWER is set, and go works in the repository.
+// ANY_ANSWER is set, and go works in the repository unless the page makes a module of its own.
 var wrappers = map[string]string{
 	"curl": `if [ -n "$ANY_ANSWER" ]; then set -- curl "$@"; else case "$1" in -sf|-f) set -- curl "$@" ;; *) set -- curl --fail-with-body "$@" ;; esac; fi`,
-	"go":   `set -- go -C "$REPOSITORY" "$@"`,
+	"go":   `if [ -f go.mod ] || [ "$1 $2" = "mod init" ]; then set -- go "$@"; else set -- go -C "$REPOSITORY" "$@"; fi`,
 }
 
 // NewShell starts a shell in dir with env. Each block may take patient.
