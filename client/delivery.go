@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"time"
 	"unicode"
 
@@ -23,6 +24,8 @@ type delivery struct {
 	client   *Client         // the worker's client; nil outside Work
 	held     context.Context // ends when the job is revoked, or its handler has returned
 	patience time.Duration   // how long a call waits for an agent
+	stopping context.Context // ends when the worker is told to stop; nil outside Work
+	gaveUp   atomic.Bool     // a call has used up the patience of a stopping worker
 }
 
 // WithDelivery returns a context whose publishes, batches and events name the running delivery with the given token.

@@ -63,7 +63,7 @@ func (c *Client) outlast(ctx context.Context, safe bool, call func() error) erro
 	defer context.AfterFunc(d.held, func() { cancel(context.Cause(d.held)) })()
 	began := time.Now()
 	ownAgentAway := began
-	for pause := minBackoff; time.Since(began) < d.patience && time.Since(ownAgentAway) < socketLag; pause = nextBackoff(pause) {
+	for pause := minBackoff; d.stillWaits(time.Since(began)) && time.Since(ownAgentAway) < socketLag; pause = nextBackoff(pause) {
 		if sleep(held, jitter(pause)); held.Err() != nil {
 			return fmt.Errorf("%w (%w)", outage, context.Cause(held))
 		}
@@ -81,6 +81,15 @@ func (c *Client) outlast(ctx context.Context, safe bool, call func() error) erro
 		}
 	}
 	return outage
+}
+
+// stillWaits reports whether a call that has waited for the given time should go on waiting. A stopping worker gives up
+// early, because the agent may have stopped for good, and a supervisor is waiting.
+func (d *delivery) stillWaits(waited time.Duration) bool {
+	if waited >= flushTimeout && d.stopping != nil && d.stopping.Err() != nil {
+		d.gaveUp.Store(true)
+	}
+	return waited < d.patience && !d.gaveUp.Load()
 }
 
 // isServedElsewhere reports whether the job's own agent listens on another socket than that of c. If c then finds no

@@ -335,7 +335,7 @@ func (w *worker) startHandlers(ds []api.Delivery, session *Session) {
 		ctx, cancel := context.WithCancelCause(w.handlerCtx)
 		j := &job{Delivery: &ds[i], ctx: ctx, cancel: cancel, running: true, session: session, extendedAt: now}
 		j.report.worker = w
-		j.named = delivery{token: j.Token, client: w.client, held: ctx, patience: w.longestOutage()}
+		j.named = delivery{token: j.Token, client: w.client, held: ctx, patience: w.longestOutage(), stopping: w.stopCtx}
 		w.watchTimeout(j)
 		w.held[j.Token] = j
 		w.running++

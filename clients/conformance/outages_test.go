@@ -45,6 +45,7 @@ func TestAHandlersCallsOutlastTheAgent(t *testing.T) {
 	t.Parallel()
 	runCases(t, []testCase{
 		{name: "calls wait for the next agent", queue: onDisk + withCalls, run: callsAcrossRestart},
+		{name: "a stopping worker gives up on the agent", queue: onDisk + withCalls, run: stopWithoutAgent, pool: true},
 		{name: "only safe calls are repeated", queue: withCalls, run: repeatedCalls, pool: true},
 	}, func(a *agent) { a.more = "agent: {drain_timeout: 100ms}\n" })
 }
@@ -110,6 +111,23 @@ func callsAcrossRestart(s *scene) {
 	if job, err := s.app.Job(s.Context(), s.queue, client.JobRef{ID: "unwanted"}); err != nil || job.State != api.JobCancelled {
 		s.Errorf("the job to cancel: %+v, %v", job, err)
 	}
+}
+
+// A call that waited for the job's whole lease would outlast this test's patience, and a supervisor's.
+func stopWithoutAgent(s *scene) {
+	w, gate := s.worker(1), s.dir+"/gate"
+	s.putCall("publish", fmt.Sprintf(`,"gate":%q`, gate))
+	w.await(1, "ready")
+	if err := s.Signal(syscall.SIGTERM); err != nil {
+		s.Fatal(err)
+	}
+	<-s.Done()
+	if err := os.WriteFile(gate, nil, 0o600); err != nil {
+		s.Fatal(err)
+	}
+	w.await(1, "calling")
+	w.signal(syscall.SIGTERM)
+	await(s.T, "the program ends after SIGTERM", func() bool { return !w.runs() })
 }
 
 // A mishap replaces the agent's answer to a handler's call. forward has the agent carry the call out.

@@ -3,7 +3,7 @@
 const { builtin } = require('./builtin.js');
 const { AsyncLocalStorage } = builtin('node:async_hooks');
 const net = builtin('node:net');
-const { sleep } = require('./clock.js');
+const { performance, sleep } = require('./clock.js');
 const { discover } = require('./discovery.js');
 const { FairleadError } = require('./errors.js');
 const socket = require('./socket.js');
@@ -12,12 +12,15 @@ const FIRST_BACKOFF = 50; // ms before a request is repeated; it doubles up to M
 const MAX_BACKOFF = 500;
 // How often a call is repeated after the agent has failed to answer it. The call itself may be the reason, as when it is too large.
 const MAX_UNANSWERED = 3;
+// How many ms a call waits while its worker is stopping. The agent may have stopped for good, and a supervisor is waiting.
+const STOPPING_PATIENCE = 10_000;
 
 /**
  * @typedef {object} Running A delivery, as the calls of its handler see it. It has no payload, because its context can outlive the job.
  * @property {string} token
  * @property {string} socket the path of its worker's agent; '' is looked up
  * @property {boolean} over the job is revoked, or its handler has ended
+ * @property {() => boolean} [isStopping] reports whether its worker is stopping
  * @property {import('node:async_hooks').AsyncResource} [scope] the innermost context that its middleware has entered, if the worker has an onError
  */
 /** @typedef {(error: FairleadError) => boolean | Promise<boolean>} Outlasts reports whether a call should be made again after an error */
@@ -70,9 +73,11 @@ async function repeat(attempt, outlasts) {
  */
 function outage(path, afterLoss) {
   const job = running.getStore();
+  const began = performance.now();
   let unanswered = 0;
   let ownAgentAnswered = false;
   return async (error) => {
+    if (job?.isStopping?.() && performance.now() - began > STOPPING_PATIENCE) job.over = true;
     if (!job || job.over) return false;
     if (error.code === 'outcome_unknown') {
       return { always: true, unread: isUnread(error), unsent: isUnsent(error) }[afterLoss] && ++unanswered <= MAX_UNANSWERED;

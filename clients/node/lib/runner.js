@@ -60,6 +60,7 @@ class Runner {
   #hasHook; // only the program's own onError needs the context of its middleware, which is costly to follow
   #allFailures;
   #socket;
+  #isStopping = () => this.#stopped;
 
   /**
    * @param {import('node:worker_threads').MessagePort} port
@@ -111,7 +112,7 @@ class Runner {
       const message = /** @type {Delivery} */ (new Message(delivery, data, reporter));
       const scope = this.#home.runInAsyncScope(() => new AsyncResource('fairlead.Job'));
       const [position, controller] = [this.#newest.length, new AbortController()];
-      const job = { token: delivery.token, socket: this.#socket, over: false, scope: this.#hasHook ? scope : undefined };
+      const job = { token: delivery.token, socket: this.#socket, over: false, isStopping: this.#isStopping, scope: this.#hasHook ? scope : undefined };
       const task = { token: delivery.token, position, message, controller, revoked: '', scope, job, received, canSnooze: 'snoozes' in delivery };
       this.#tasks.set(task.token, task);
       this.#newest.push(task);
@@ -215,7 +216,7 @@ class Runner {
   #stepHost(token) {
     const revoked = this.#tasks.get(token)?.controller.signal ?? AbortSignal.abort(new Error("a step cannot begin, because the job's handler has ended"));
     setMaxListeners(0, revoked); // any number of parallel steps end with it
-    return { store: new StepStore(this.#socket, token, revoked), revoked, isStopping: () => this.#stopped };
+    return { store: new StepStore(this.#socket, token, revoked), revoked, isStopping: this.#isStopping };
   }
 
   /** @type {(task: Task) => Verdict | undefined} */

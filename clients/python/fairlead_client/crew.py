@@ -36,12 +36,13 @@ class Crew:
         self._messages: Dict[str, Message] = {}
         self._listener: Listener
         self._socket = ""
+        self._stopping = threading.Event()
         self._scopes = sentry.job_scopes()
         self._open_steps: Optional[Callable[[Message], steps.Steps]] = None
 
     def enable_steps(self, socket: str, stopping: threading.Event) -> None:
         """Let handlers store steps at the agent on this socket, and pause them once ``stopping`` is set. Call it before ``start``."""
-        self._socket = socket
+        self._socket, self._stopping = socket, stopping
         self._open_steps = partial(steps.at_agent, socket, stopping)
 
     def start(self, listener: Listener) -> None:
@@ -52,7 +53,7 @@ class Crew:
         for message in messages:
             message._on_progress = self._listener.progress
             message._open_steps = self._open_steps
-            message._running.socket = self._socket
+            message._running.socket, message._running.is_stopping = self._socket, self._stopping.is_set
             self._messages[message.token] = message
         self._dispatch(messages, received)
 

@@ -22,6 +22,9 @@ MAX_UNANSWERED = 3
 
 PROBE_TIMEOUT = 1.0  # seconds
 
+STOPPING_PATIENCE = 10.0
+"""Seconds that a call waits while its worker is stopping. The agent may have stopped for good, and a supervisor is waiting."""
+
 
 class Running:
     """A delivery, as the calls of its handler see it. It has no payload, because copies of the handler's context can outlive the job."""
@@ -31,6 +34,7 @@ class Running:
         self.socket = socket  #: the path of its worker's agent; "" is looked up
         self.patience = patience  #: seconds that a call waits, in a process that is not told of a revocation
         self.over = False  #: the job is revoked, or its handler has ended
+        self.is_stopping: Callable[[], bool] = lambda: False  #: reports whether its worker is stopping
 
 
 running: ContextVar[Running | None] = ContextVar("fairlead_delivery", default=None)
@@ -51,7 +55,8 @@ class Outage:
         """Report whether the call should be made again after this error."""
         if self._job is None or self._job.over:
             return False
-        if time.monotonic() - self._began > self._job.patience:
+        waited = time.monotonic() - self._began
+        if waited > self._job.patience or (waited > STOPPING_PATIENCE and self._job.is_stopping()):
             self._job.over = True
             return False
         if error.code == "outcome_unknown":

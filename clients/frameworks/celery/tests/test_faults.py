@@ -212,3 +212,17 @@ class Restarts(World):
             self.assertEqual(worker.stop(), 0)
             [line] = [line for line in worker.said().splitlines() if "> failed: " in line]
             self.assertIn(f"{failed.seq} of celery, key 'acme', attempt 1, kind 'early', id '{failed.id}'> failed: ValueError('no such order')", line)
+
+
+class NoAgent(World):
+    capsules = [{"name": "celery", "queues": ["celery"], "lease": "10m"}]
+
+    @long
+    def test_a_stopping_worker_does_not_wait_for_the_whole_lease(self):
+        worker = self.worker("-c 1")
+        self.send("early", "parent", gate="alone", child={"args": ["child"]})
+        self.starts(1, "parent")
+        self.agent.stop()
+        self.addCleanup(self.start_agent)
+        self.open("alone")
+        self.assertEqual(worker.stop(), 0)

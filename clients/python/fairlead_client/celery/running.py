@@ -4,6 +4,7 @@
 
 from __future__ import annotations
 
+import mmap
 import os
 import time
 from collections.abc import Iterator, Mapping
@@ -29,6 +30,9 @@ AGENT = "fairlead_agent"
 _held: WeakValueDictionary[str, Running] = WeakValueDictionary()
 os.register_at_fork(after_in_child=_held.clear)
 
+# One byte that the worker shares with its child processes. It is 1 from the signal to stop until a worker starts again.
+_stopping = mmap.mmap(-1, 1)
+
 
 def name_delivery(message: Message, properties: dict[str, Any]) -> None:
     """Add a job's delivery to the properties of its task."""
@@ -47,7 +51,19 @@ def on_behalf_of(message: Any) -> Iterator[None]:
 def _delivery_in(properties: Mapping[str, Any]) -> Running | None:
     """Return None for a task that runs eagerly, which belongs to its caller's delivery, or that comes from another broker."""
     token = properties.get(TOKEN)
-    return _held.get(token) or Running(token, *properties.get(AGENT, ("", 0))) if token else None
+    if not token:
+        return None
+    delivery = _held.get(token) or Running(token, *properties.get(AGENT, ("", 0)))
+    delivery.is_stopping = lambda: _stopping[0] == 1
+    return delivery
+
+
+def _on_init(**_: Any) -> None:
+    _stopping[0] = 0
+
+
+def _on_shutting_down(**_: Any) -> None:
+    _stopping[0] = 1
 
 
 def _on_prerun(task: Any, **_: Any) -> None:
@@ -63,3 +79,5 @@ def _on_postrun(task: Any, **_: Any) -> None:
 # Celery sends a task's retry, callbacks and chain between these signals. They are connected on import, before the pool forks.
 signals.task_prerun.connect(_on_prerun)
 signals.task_postrun.connect(_on_postrun)
+signals.worker_init.connect(_on_init)
+signals.worker_shutting_down.connect(_on_shutting_down)

@@ -27,7 +27,7 @@ module Fairlead
       deliveries.each do |delivery, data|
         message = Message.new(data, delivery, StepStore.new(@path, delivery)) { |progress| @engine.tell(:progress, delivery["token"], progress) }
         @lock.synchronize { @messages[message.token] = message }
-        Thread.new { work(Outage::Run.new(message, @path, received, delivery["deadline"])) }.name = "fairlead job"
+        Thread.new { work(Outage::Run.new(message, @path, received, delivery["deadline"], @worker)) }.name = "fairlead job"
       end
     end
 

@@ -8,11 +8,12 @@ module Fairlead
   # The wait of one call for an agent that is away. Only the calls of a running job wait.
   class Outage
     MIN_PATIENCE = 30.0 # the least seconds that a job survives without an agent
+    STOPPING_PATIENCE = 10.0 # seconds that a call waits while its worker is stopping: the agent may be gone for good, and a supervisor is waiting
     SOCKET_LAG = 1.0 # seconds that a socket may stay silent while the worker's agent answers: an agent opens its sockets one by one
 
     # A job that a worker is running. +path+ is the socket of the worker's agent, or nil to look for it. +received+ is a Unix time, and
     # +deadline+ is the end of the first lease, as the agent has written it.
-    Run = Struct.new(:message, :path, :received, :deadline, :ended)
+    Run = Struct.new(:message, :path, :received, :deadline, :worker, :ended)
 
     # How long the calls of a job wait.
     class Run
@@ -50,6 +51,7 @@ module Fairlead
 
     # Whether the call should be repeated after this error. A full store, which has a reason, gets its room from jobs that end.
     def worth_waiting?(error, repeatable:)
+      @run.ended = true if @run&.worker&.stopping? && Duration.now > @began + STOPPING_PATIENCE
       return false if @run.nil? || @run.over? || !Outage.causes?(error) || error.reason
       return false unless repeatable || error.without_effect?
 
