@@ -3,10 +3,11 @@
 
 /** @type {(title: string, value: unknown) => void} */
 function log(title, value) {
+  const format = title.replaceAll('%', '%%'); // a key or an id such as "caf%c3%a9" would consume the value
   try {
-    console.error(title, value);
+    console.error(format, value);
   } catch {
-    console.error(title, 'something that cannot be printed');
+    console.error(format, 'something that cannot be printed');
   }
 }
 

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { once } from 'node:events';
 import { afterEach, beforeEach, test } from 'node:test';
+import { format } from 'node:util';
 import { defineJob, publish, Reject, RetryAfter, work } from 'fairlead';
 import { FakeAgent } from 'fairlead/testing';
 import { FailureLog } from '../lib/failure-log.js';
@@ -70,6 +71,12 @@ test('repeats are counted once a period', async (t) => {
   for (const snoozes of [1, 0, 1, 1]) fail('invalid_payload', { snoozes });
   log.flush();
   assert.deepEqual(lines, [own(1), own(2), count(299), own(1), own(1), count(1), count(2)]);
+});
+
+test('a percent sign in a key or an id does not replace the cause', (t) => {
+  const printed = t.mock.method(console, 'error', () => {});
+  new FailureLog().print('no route', { queue: 'q', seq: 7, key: '%d0%b1', id: 'caf%c3%a9%%', attempt: 1 });
+  assert.equal(format(...printed.mock.calls[0].arguments), 'fairlead: q 7, attempt 1 (key "%d0%b1", id "caf%c3%a9%%"): no route');
 });
 
 // attempts fails a job of a definition until it is dead.
