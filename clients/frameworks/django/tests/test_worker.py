@@ -156,6 +156,14 @@ class TestAroundATask(Case):
                 self.assertEqual([error in attempt.error for attempt in job("default", seq).attempts], [True] * attempts)
         self.assertEqual(self.notes(), [None])
 
+    def test_a_job_that_is_no_task_is_logged_as_an_error(self):
+        self.agent()
+        errors = {"version": 1, "handlers": {"all": {"class": "logging.StreamHandler", "level": "ERROR"}}, "root": {"handlers": ["all"]}}
+        self.worker(LOGGING=errors)
+        seq = publish("default", {"task": 1}).seq
+        self.until(lambda: job("default", seq).state == "dead", "it is a dead letter")
+        self.assertRegex(self.text("worker.log"), f"<Message {seq} of default.*not a Django task")
+
     def test_an_unknown_task_is_put_off_during_the_grace(self):
         self.agent(default=QUEUE + ", retry: {max_attempts: 1}, unknown_kind_grace: 15m")
         call = job("default", id=tasks.echo.enqueue().id, payload=True).data

@@ -56,7 +56,7 @@ class Runner:
         try:
             envelope = Envelope.read(message.json())
         except ValueError as problem:
-            raise Reject(f"this job is not a Django task: {problem}") from None
+            raise Reject(f"this job is not a Django task: {problem}") from problem  # with a cause, it is logged as an error
         # What fails before the task starts is retried: during a deploy, another worker may know the task already.
         try:
             result = results.of_envelope(envelope, message.id, self._backend.alias)
