@@ -70,10 +70,14 @@ class FailureLog {
 
 /**
  * Reports whether a queue's grace may bring this failure back every few seconds. A worker is not told of the grace. But a job keeps its
- * attempt during the grace, and each time that it is put off counts as a snooze.
+ * attempt during the grace, and each time that it is put off counts as a snooze. A job with a single attempt keeps the line of its
+ * first run, because it may have no other.
  * @type {(message: Message, cause?: string) => boolean}
  */
-const isRepetitive = ({ attempt, snoozes }, cause) => attempt === 1 && (cause === 'unknown_kind' || (cause === 'invalid_payload' && snoozes > 0));
+function isRepetitive({ kind, attempt, maxAttempts, snoozes }, cause) {
+  if (attempt !== 1) return false;
+  return cause === 'unknown_kind' ? Boolean(kind) && (snoozes > 0 || maxAttempts !== 1) : cause === 'invalid_payload' && snoozes > 0;
+}
 
 /** @type {(repeats: Repeats) => void} */
 function printCount({ subject, headline, count }) {

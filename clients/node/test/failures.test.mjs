@@ -79,6 +79,17 @@ test('a percent sign in a key or an id does not replace the cause', (t) => {
   assert.equal(format(...printed.mock.calls[0].arguments), 'fairlead: q 7, attempt 1 (key "%d0%b1", id "caf%c3%a9%%"): no route');
 });
 
+test('a job of an unknown kind that may never come back has its own line', (t) => {
+  const printed = t.mock.method(console, 'error', () => {});
+  for (const [fields, lines] of [[{ maxAttempts: 1 }, 3], [{ kind: '' }, 3], [{ maxAttempts: 1, snoozes: 1 }, 1]]) {
+    const log = new FailureLog();
+    printed.mock.resetCalls();
+    for (const seq of [1, 2, 3]) log.print(withCause(new Error('no'), 'unknown_kind'), { queue: 'q', seq, key: '', kind: 'a', attempt: 1, maxAttempts: 5, snoozes: 0, ...fields });
+    assert.equal(printed.mock.callCount(), lines, JSON.stringify(fields));
+    log.flush();
+  }
+});
+
 // attempts fails a job of a definition until it is dead.
 async function attempts(t, kind, wanted, allowed) {
   agent.maxAttempts = allowed;

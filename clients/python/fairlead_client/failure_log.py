@@ -32,8 +32,13 @@ def is_repetitive(message: Message, cause: str) -> bool:
     """Report whether a queue's grace may bring this failure back every few seconds.
 
     A worker is not told of the grace. But a job keeps its attempt during the grace, and each time that it is put off counts as a snooze.
+    A job with a single attempt keeps the line of its first run, because it may have no other.
     """
-    return message.attempt == 1 and (cause == "unknown_kind" or cause == "invalid_payload" and message.snoozes > 0)
+    if message.attempt != 1:
+        return False
+    if cause == "unknown_kind":
+        return bool(message.kind) and (message.snoozes > 0 or message.max_attempts != 1)
+    return cause == "invalid_payload" and message.snoozes > 0
 
 
 def _fields(message: Message) -> dict[str, object]:

@@ -102,6 +102,14 @@ class TestReports(Case):
             summary.flush()
             self.assertEqual([text[-12:] for text in records.texts()], ["failed: no b", count("a", 1)[-12:]])
 
+    def test_a_job_of_an_unknown_kind_that_may_never_come_back_has_its_own_line(self):
+        for fields, lines in [({"max_attempts": 1}, 3), ({"kind": ""}, 3), ({"max_attempts": 1, "snoozes": 1}, 1)]:
+            records = Records(self)
+            with mock.patch.object(failure_log, "summary", failure_log.Summary()), mock.patch("threading.Timer"):
+                for seq in (1, 2, 3):
+                    failure_log.report(message(**{"kind": "a", "seq": seq, **fields}), "no a", cause="unknown_kind")
+            self.assertEqual(len(records.all), lines, fields)
+
 
 class Causes(Agent):
     """Keeps the cause of each rejection."""
