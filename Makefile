@@ -2,7 +2,7 @@
 .DEFAULT_GOAL := help
 GOLANGCI := github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0
 
-.PHONY: help build released run demo docs test long releases short race fuzz mutants faults torture check lint bench bench-cloud peers scale year sizing deploy cluster host release site ci clean
+.PHONY: help build released run demo docs test long releases short race fuzz mutants faults torture check lint bench bench-cloud peers rivals scale year sizing deploy cluster host release site ci clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## /{printf "  %-11s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -72,6 +72,10 @@ bench-cloud: ## speed with 2 ms syncs, 0.5 ms round trips, and one or three repl
 
 peers: ## speed beside BullMQ and Celery on Redis, as a table: JOBS=n ROUNDS=n BASELINE=binary ONLY=node|python FAIRLEAD_BINARY=file
 	@./integration/peers/run $(if $(FAIRLEAD_BINARY),--agent '$(FAIRLEAD_BINARY)') $(if $(JOBS),--jobs '$(JOBS)') $(if $(ROUNDS),--rounds '$(ROUNDS)') $(if $(BASELINE),--baseline '$(BASELINE)') $(if $(ONLY),--only '$(ONLY)')
+
+rivals: ## fairness beside Temporal, pg-boss and DBOS, as a table: SYSTEMS=names WORKLOADS=names LIMITS=none|n ROUNDS=n FOLDER=path FAIRLEAD_BINARY=file
+	@PYTHONPATH=integration/peers python3 -B -m rivals $(if $(SYSTEMS),--systems $(SYSTEMS)) $(if $(WORKLOADS),--workloads $(WORKLOADS)) \
+		$(if $(LIMITS),--limits $(LIMITS)) $(if $(ROUNDS),--rounds '$(ROUNDS)') $(if $(FOLDER),--folder '$(FOLDER)')
 
 SIZE ?= both
 scale: ## costs under load, as a table: ROW=name SIZE=usual|tenth|both

@@ -1,0 +1,23 @@
+package peers
+
+import (
+	"os"
+	"os/exec"
+	"testing"
+
+	"github.com/fairlead/fairlead/internal/testbinary"
+)
+
+func TestTheArithmeticAndTheTableOfRivals(t *testing.T) {
+	if _, err := exec.LookPath("python3"); err != nil {
+		t.Skip(err)
+	}
+	// Listing the folder makes its files inputs of Go's test cache.
+	if _, err := os.ReadDir("rivals"); err != nil {
+		t.Fatal(err)
+	}
+	cmd := exec.CommandContext(t.Context(), "python3", "-B", "-m", "unittest", "rivals.test_figures")
+	if out, err := testbinary.Adopt(cmd).CombinedOutput(); err != nil {
+		t.Errorf("%v\n%s", err, out)
+	}
+}
