@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import shutil
 import sys
 from pathlib import Path
 from typing import Protocol
@@ -39,9 +40,11 @@ class Fairlead(System):
     def __init__(self) -> None:
         if given := os.environ.get("FAIRLEAD_BINARY"):
             self._binary = check_program(given, "FAIRLEAD_BINARY")
-        else:
+        elif shutil.which("go"):
             self._binary = find_cache() / "fairlead"
             read_output("go", "build", "-C", ROOT, "-o", self._binary, "./cmd/fairlead")
+        else:
+            raise SetupError("Go is missing: install it, or set FAIRLEAD_BINARY to a fairlead binary")
         self.versions = [f"Fairlead {read_version(self._binary, 'version')}"]
         self.app = [sys.executable, "-m", "rivals.apps.on_fairlead"]
 

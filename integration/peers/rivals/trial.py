@@ -75,7 +75,7 @@ class Trial:
             self._advance()
             return all(getattr(job, event) < math.inf for job in jobs)
 
-        self._sandbox.wait_until(f"jobs to be {event}", happened)
+        self._sandbox.wait_until(f"every job to be {event}", happened)
 
     def wait_for_starts(self, jobs: Sequence[Job], seconds: float) -> None:
         """Block until all these jobs have started, but at most for the given time."""
