@@ -7,6 +7,9 @@
 // The script run installs the peers, peers.py alternates the brokers and prints the table, and trial.js and sides.js measure from Node.
 // The servers and the Celery trial are those of examples/celery.
 //
+// The folder rivals holds "make rivals", which compares fairness and is described in README.md. This package tests only its
+// arithmetic and its table, and the guarantees below are those of "make peers".
+//
 // # Guarantees
 //
 //   - Each trial has a fresh broker, which listens only on a Unix socket. The brokers take turns within each round.
