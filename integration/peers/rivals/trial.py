@@ -64,7 +64,10 @@ class Trial:
         return self._jobs[first:]
 
     def keep_backlog(self, backlog: Backlog) -> None:
-        """Publish a backlog, which the trial refills whenever it lets time pass."""
+        """Publish a backlog, which play and wait_for_starts refill.
+
+        Nothing is refilled before that, because the refills would compete with this publish on a slow server.
+        """
         self._backlogs.append(backlog)
         self.wait_for("stored", self.send(*backlog))
 
@@ -72,7 +75,7 @@ class Trial:
         """Block until all these jobs have been "stored", "started" or "ended"."""
 
         def happened() -> bool:
-            self._advance()
+            self._read_events()
             return all(getattr(job, event) < math.inf for job in jobs)
 
         self._sandbox.wait_until(f"every job to be {event}", happened)
@@ -104,7 +107,6 @@ class Trial:
 
         The handlers stop hanging and sleeping. Every quiet job must then start, and so must a new job.
         """
-        self._backlogs.clear()
         self._release.touch()
         self.wait_for("started", [*self.jobs_of("quiet"), *self.send("last", 0)])
         self._sandbox.check_alive()
