@@ -79,7 +79,7 @@ func (w *Wire) ReadAtLeader(ctx context.Context, stream string, l Look) (*Stored
 }
 
 // readAtLeader reads one message with STREAM.MSG.GET, which only the stream's leader answers. The timeout allows for
-// the largest message that the server accepts; see [Wait].
+// the largest message that the server accepts; see [Wait]. That can be long, so a lost request is repeated meanwhile.
 func (w *Wire) readAtLeader(ctx context.Context, stream string, l Look) (*Stored, error) {
 	var r struct {
 		Message *struct {
@@ -90,7 +90,7 @@ func (w *Wire) readAtLeader(ctx context.Context, stream string, l Look) (*Stored
 			Time    time.Time `json:"time"`
 		} `json:"message"`
 	}
-	err := w.API(ctx, Wait(w.NC.MaxPayload()), "STREAM.MSG.GET."+stream, l, &r)
+	err := w.callAPI(ctx, w.NC.requestUntilAnswered, Wait(w.NC.MaxPayload()), "STREAM.MSG.GET."+stream, l, &r)
 	if refused := new(APIError); errors.As(err, &refused) && refused.ErrCode == codeNoMessage {
 		return nil, nil
 	}
@@ -112,6 +112,14 @@ func (w *Wire) readAtLeader(ctx context.Context, stream string, l Look) (*Stored
 // JetStream replies with an error, API returns an [APIError]. After a timeout, the error wraps [ErrUnavailable] and
 // [context.DeadlineExceeded], although the request may have taken effect.
 func (w *Wire) API(ctx context.Context, timeout time.Duration, endpoint string, body, v any) error {
+	return w.callAPI(ctx, w.NC.RequestMsgWithContext, timeout, endpoint, body, v)
+}
+
+// A requestFunc sends a request, and waits for its answer.
+type requestFunc func(context.Context, *nats.Msg) (*nats.Msg, error)
+
+// callAPI is [Wire.API] with a choice of how the request is sent.
+func (w *Wire) callAPI(ctx context.Context, request requestFunc, timeout time.Duration, endpoint string, body, v any) error {
 	data, err := json.Marshal(body)
 	if err != nil {
 		return err
@@ -119,7 +127,7 @@ func (w *Wire) API(ctx context.Context, timeout time.Duration, endpoint string, 
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	m := &nats.Msg{Subject: "$JS.API." + endpoint, Data: data}
-	answer, err := Permitted(ctx, w, m.Subject, func(ctx context.Context) (*nats.Msg, error) { return w.NC.RequestMsgWithContext(ctx, m) })
+	answer, err := Permitted(ctx, w, m.Subject, func(ctx context.Context) (*nats.Msg, error) { return request(ctx, m) })
 	if err != nil {
 		return Translate(err)
 	}

@@ -1,7 +1,10 @@
 package wire
 
 import (
+	"encoding/base64"
 	"errors"
+	"fmt"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -10,6 +13,7 @@ import (
 	"github.com/fairlead/fairlead/agent/broker/rights"
 	"github.com/fairlead/fairlead/agent/internal/nats/natstest"
 	"github.com/fairlead/fairlead/internal/bubble"
+	"github.com/fairlead/fairlead/internal/expect"
 )
 
 // The larger the messages of a server may be, the longer a slow link may take for one. (A server that knows no JetStream stands
@@ -70,4 +74,49 @@ func TestWait(t *testing.T) {
 			t.Errorf("%d bytes: %v, want %v", bytes, got, want)
 		}
 	}
+}
+
+// A cluster drops a read when the stream's leader dies. A large max_payload must not delay the failover.
+func TestALostReadIsRepeatedSoon(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		nc := natstest.StartCoreServer(t, 8<<20)
+		asked := 0
+		_, err := nc.Subscribe("$JS.API.STREAM.MSG.GET.S", func(m *nats.Msg) {
+			if asked++; asked == 3 {
+				_ = m.Respond([]byte(`{"message":{"subject":"s","seq":7,"data":"eA=="}}`))
+			}
+		})
+		expect.Equal(t, "subscribing", err, nil)
+		began := time.Now()
+		m, err := newWire(t, nc).ReadAtLeader(t.Context(), "S", Look{Seq: 7})
+		expect.Equal(t, "the error", err, nil)
+		expect.Equal(t, "whether the message was read", m != nil && m.Seq == 7, true)
+		expect.Equal(t, "the time", time.Since(began), 2*AnswerWait)
+	})
+}
+
+// A second copy of a large answer would hold up everything else on a slow link.
+func TestAReadIsNotRepeatedWhileItsAnswerTravels(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		const size = 5 << 20
+		responder := natstest.StartCoreServer(t, 8<<20)
+		var asked atomic.Int32
+		_, err := responder.Subscribe("$JS.API.STREAM.MSG.GET.S", func(m *nats.Msg) {
+			asked.Add(1)
+			_ = m.Respond(fmt.Appendf(nil, `{"message":{"subject":"s","seq":7,"data":%q}}`, base64.StdEncoding.EncodeToString(make([]byte, size))))
+		})
+		expect.Equal(t, "subscribing", errors.Join(err, responder.Flush()), nil)
+		link := &slowLink{server: responder.Opts.InProcessServer}
+		nc, err := nats.Connect("", nats.InProcessServer(link))
+		expect.Equal(t, "connecting", err, nil)
+		t.Cleanup(nc.Close)
+		w := newWire(t, nc)
+		link.isSlow.Store(true)
+
+		m, err := w.ReadAtLeader(t.Context(), "S", Look{Seq: 7})
+		expect.Equal(t, "the error", err, nil)
+		expect.Equal(t, "whether the message is whole", m != nil && len(m.Data) == size, true)
+		time.Sleep(time.Minute)
+		expect.Equal(t, "the requests", asked.Load(), 1)
+	})
 }

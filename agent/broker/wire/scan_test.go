@@ -19,7 +19,7 @@ import (
 // A slowLink connects to a server. Once it is slow, it receives minBytesPerSecond.
 type slowLink struct {
 	net.Conn
-	server *bubble.NATS
+	server nats.InProcessConnProvider
 	isSlow atomic.Bool
 }
 
@@ -38,7 +38,8 @@ func (l *slowLink) Read(p []byte) (int, error) {
 
 // fillBehindASlowLink stores n messages with 1 KB of headers in the stream S. A full batch of them needs over 5 s.
 func fillBehindASlowLink(t *testing.T, n int) (*Wire, *bubble.NATS) {
-	link := &slowLink{server: bubble.StartNATS(t)}
+	server := bubble.StartNATS(t)
+	link := &slowLink{server: server}
 	nc, err := nats.Connect("", nats.InProcessServer(link))
 	expect.Equal(t, "connecting", err, nil)
 	t.Cleanup(nc.Close)
@@ -50,7 +51,7 @@ func fillBehindASlowLink(t *testing.T, n int) (*Wire, *bubble.NATS) {
 		expect.Equal(t, "publishing", err, nil)
 	}
 	link.isSlow.Store(true)
-	return w, link.server
+	return w, server
 }
 
 func TestAScanReadsEverythingOverASlowLink(t *testing.T) {
