@@ -228,7 +228,7 @@ func TestTheStopOfACommandReturnsJobsThatAnotherAgentCanTake(t *testing.T) {
 		app, _ := other.SessionApp("locked")
 		app.Pull(1, 3*time.Second)
 		s.a.BeginStop(agent.StopWithCommand)
-		s.session.AwaitRevoked(t, s.jobs[0], api.RevokedExpired)
+		s.session.AwaitAllRevoked(t, s.jobs, api.RevokedExpired)
 		harness.Equal(t, "the other agent's job", fmt.Sprint(harness.Payloads(app.Pull(1, 5*time.Second))), "[first]")
 	})
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"io"
 	"net/http"
+	"slices"
 	"testing"
 	"time"
 
@@ -22,12 +23,19 @@ func (a *Agent) SessionApp(capsule string) (*App, *Session) {
 // reason.
 func (s *Session) AwaitRevoked(t *testing.T, d api.Delivery, reason string) {
 	t.Helper()
-	for {
+	s.AwaitAllRevoked(t, []api.Delivery{d}, reason)
+}
+
+// AwaitAllRevoked is like [Session.AwaitRevoked] for several jobs, whose events may come in any order.
+func (s *Session) AwaitAllRevoked(t *testing.T, jobs []api.Delivery, reason string) {
+	t.Helper()
+	for left := slices.Clone(jobs); len(left) > 0; {
 		select {
 		case e := <-s.Events:
 			if e.Event != "draining" {
-				Equal(t, "the event", e, api.Event{Event: "revoked", Token: d.Token, Reason: reason})
-				return
+				i := max(slices.IndexFunc(left, func(d api.Delivery) bool { return d.Token == e.Token }), 0)
+				Equal(t, "the event", e, api.Event{Event: "revoked", Token: left[i].Token, Reason: reason})
+				left = slices.Delete(left, i, i+1)
 			}
 		case <-time.After(Timeout):
 			t.Fatal("the app was not told of: " + reason)
