@@ -23,12 +23,11 @@ class RailsTest < Minitest::Test
 
   def test_a_worker_without_flags_serves_all_jobs_inside_the_executor
     runner("Current.account = 'acme'; 8.times { ProbeJob.perform_later }; ReportJob.perform_later; NoteMailer.note.deliver_later")
-    worker = start.await_output("report ran").await_output("mail delivered")
-    eventually("all probes") { worker.output.scan("executor completed").size == 8 }
-    output = worker.stop
+    output = start.await_output("report ran").await_output("mail delivered").await_output("executor completed", times: 8).stop
 
     assert_includes output, "serving queues:default,post,reports-eu, concurrency 5"
     assert_equal ["probe: key=acme account=nil executor=true cache=true"] * 8, output.scan(/^probe: .*/)
+    assert_equal 8, output.scan("executor completed").size
     assert_empty @agent.dead("default")
   end
 
@@ -55,8 +54,7 @@ class RailsTest < Minitest::Test
       end
     JOB
     5.times { @agent.client.publish("default", { job_class: "GatherJob", job_id: "1", queue_name: "default" }) }
-    worker = start
-    eventually("all end") { worker.output.scan("ended: ").size == 5 }
+    worker = start.await_output("ended: ", times: 5)
 
     assert_equal ["well"] * 5, worker.stop.scan(/ended: (.*)/).flatten
   end

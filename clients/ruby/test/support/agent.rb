@@ -98,6 +98,7 @@ end
 
 # Runs a worker in this process while the block runs.
 def working(worker)
+  I18n.eager_load! if defined?(I18n) # Ruby 3.1 can crash if several jobs load the translations at once
   thread = Thread.new { worker.run }
   yield
 ensure

@@ -7,6 +7,7 @@ require "fairlead/active_job"
 
 ActiveJob::Base.queue_adapter = :fairlead
 ActiveJob::Base.logger = Logger.new(nil)
+I18n.eager_load! # Ruby 3.1 can crash if several jobs load the translations at once
 Fairlead.configure { |c| c.fair_share = ->(job) { [job.arguments.first, 1] } }
 
 # Every tenth fails once, and some never succeed.

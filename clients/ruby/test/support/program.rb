@@ -38,9 +38,13 @@ class Program
   def output = File.read(@log, encoding: Encoding::UTF_8)
   def signal(name) = Process.kill(name, pid)
 
-  def await_output(text)
-    eventually("it prints #{text}") { !@waiter.alive? || output.include?(text) }
-    output.include?(text) ? self : raise(Minitest::Assertion, "it ended without printing #{text}:\n#{output}")
+  # Waits until it has printed the text at least that many times. A failure shows what it has printed.
+  def await_output(text, times: 1)
+    printed = -> { output.scan(text).size >= times }
+    eventually("it prints #{text}") { !@waiter.alive? || printed.call }
+    printed.call ? self : raise(Minitest::Assertion, "it ended without printing #{text}")
+  rescue Minitest::Assertion => e
+    raise e, "#{e.message}:\n#{output}"
   end
 
   def status

@@ -6,6 +6,8 @@ Rails.application.configure do
   config.action_mailer.delivery_method = :test
   config.fairlead.fair_share = ->(_job) { Current.account }
   config.fairlead.queue_names = { mailers: "post" }
+  # Production does this too. Otherwise the first jobs load the translations in several threads at once, which can crash Ruby 3.1.
+  config.after_initialize { I18n.eager_load! }
 end
 
 Rails.application.executor.to_complete do
