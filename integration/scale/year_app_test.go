@@ -113,6 +113,13 @@ func (a *ordinaryApp) measureMemory() {
 	}
 }
 
+// logPeakMemory reports the leader's peak memory, which only a real process has.
+func (a *ordinaryApp) logPeakMemory() {
+	if a.measureMemory(); a.peakMiB > 0 {
+		a.Logf("the leader's peak memory was %d MiB", a.peakMiB)
+	}
+}
+
 // scaled returns the number of jobs that stands for n at the app's scale.
 func (a *ordinaryApp) scaled(n int) int { return (n + a.scale - 1) / a.scale }
 

@@ -78,9 +78,7 @@ func TestAYearWithoutAnOperator(t *testing.T) {
 				harness.VirtualUnlessFullSize(t, func(t *testing.T) {
 					a := startOrdinaryApp(t, shape, file, scale)
 					row.run(a)
-					if a.measureMemory(); a.peakMiB > 0 {
-						t.Logf("the leader's peak memory was %d MiB", a.peakMiB)
-					}
+					a.logPeakMemory()
 				})
 			})
 		}
@@ -130,6 +128,7 @@ func TestAYearOfPassingTenantsLevelsOff(t *testing.T) {
 			stream, err := js.Stream(t.Context(), "FL_Q_q")
 			return err == nil && int(stream.CachedInfo().State.NumSubjects) <= toleratedJobs+1
 		})
+		a.logPeakMemory()
 	})
 }
 
