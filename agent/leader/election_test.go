@@ -80,3 +80,36 @@ func TestACampaignFromAnOutageDoesNotDelayTheNextOne(t *testing.T) {
 		})
 	}
 }
+
+// The backoff between an agent's terms ends when another leader answers it. So a deposed leader must ask its successor
+// at once, even if it has nothing else to ask.
+func TestADeposedLeaderFollowsASuccessorThatStopsAtOnce(t *testing.T) {
+	for name, depose := range map[string]func(s fixture, old, next *simAgent){
+		"the successor tells it": func(s fixture, _, next *simAgent) {
+			next.member.campaign(next.Now())
+		},
+		"its write is refused": func(s fixture, old, next *simAgent) {
+			s.store(1, "p0.k1")
+			old.cut[core][in] = s.now + time.Hour
+			next.member.campaign(next.Now())
+			s.until("the other agent leads", next.member.Leads)
+			s.run(10 * ms)
+			old.cut[core][in] = 0
+			old.member.Take(Take{Max: 1}, func(TakeResult) {})
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newFixture(t, 2)
+			old, next := s.agents[0], s.agents[1]
+			depose(s, old, next)
+			s.until("the first leader is deposed", func() bool { return next.member.Leads() && old.member.lead == nil })
+			s.run(10 * ms)
+			next.close(time.Hour)
+			s.until("the successor has ended", func() bool { return next.dead })
+			old.member.Take(Take{Max: 1}, func(TakeResult) {})
+			if took := s.until("the first agent leads again", old.member.Leads); took > 250*ms {
+				t.Errorf("the takeover took %v", took)
+			}
+		})
+	}
+}

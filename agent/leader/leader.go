@@ -117,6 +117,13 @@ func (l *leader) stop(why string) {
 	l.endTerm(stopped)
 }
 
+// yield stops this leader because another one was elected, and greets that one at once. Its answer ends this agent's
+// election backoff, which would otherwise delay a takeover if the new leader stopped before the next heartbeat.
+func (l *leader) yield(why string) {
+	l.stop(why)
+	l.m.w.Soon(l.m.sendHeartbeat)
+}
+
 // resign ends this agent's leadership gracefully: it first writes the pending decisions and sends their answers. It
 // calls the callback once requests no longer reach this leader. If the last write is not confirmed within
 // Options.Patience, the leader stops anyway.
@@ -178,7 +185,7 @@ func (l *leader) Handle(r *Request, reply func(*Answer), work func()) {
 		reply(l.stampAnswer(Answer{State: Gone}))
 	case l.phase == stopped:
 	case r.Term > l.term && !l.m.isDisabled(ruleAskNewerLeader):
-		l.stop("a newer leader has been elected for the queue")
+		l.yield("a newer leader has been elected for the queue")
 	case l.phase != serving:
 		reply(l.stampAnswer(Answer{State: Wait, Problems: l.problems()}))
 	case r.Take != nil:

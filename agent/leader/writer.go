@@ -283,6 +283,8 @@ func (l *leader) handleLogClosed(why error) {
 		l.giveUp(why.Error())
 	case errors.Is(why, wal.ErrDeposed) && !l.isReady():
 		l.stop(lostElection)
+	case errors.Is(why, wal.ErrDeposed):
+		l.yield(why.Error())
 	default:
 		l.stop(why.Error())
 	}
