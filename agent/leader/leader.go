@@ -117,8 +117,8 @@ func (l *leader) stop(why string) {
 	l.endTerm(stopped)
 }
 
-// yield stops this leader because another one was elected, and greets that one at once. Its answer ends this agent's
-// election backoff, which would otherwise delay a takeover if the new leader stopped before the next heartbeat.
+// yield stops this leader because another one was elected, and sends the new leader a heartbeat at once. The answer
+// resets this agent's election backoff. Otherwise the backoff would delay a takeover if the new leader stopped soon.
 func (l *leader) yield(why string) {
 	l.stop(why)
 	l.m.w.Soon(l.m.sendHeartbeat)
