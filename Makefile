@@ -27,10 +27,10 @@ test: ## the quick tests, the real binary included
 	go test ./...
 
 long: ## the quick tests and the long ones, as in CI
-	LONG_TESTS=1 go test -timeout 30m ./...
+	LONG_TESTS=1 go test -tags long -timeout 30m ./...
 
 releases: ## the programs and rolling upgrades of every release; CI runs those of the first and the last two
-	ALL_RELEASES=1 LONG_TESTS=1 go test -count=1 -timeout 45m ./integration/upgrade ./clients/released
+	ALL_RELEASES=1 LONG_TESTS=1 go test -tags long -count=1 -timeout 45m ./integration/upgrade ./clients/released
 
 short: ## the quick tests outside integration/
 	go test -short $$(go list ./... | grep -v /integration)
@@ -50,13 +50,13 @@ faults: ## every fault that is to be survived, with a table; takes long
 SEED ?= 1
 FAULTS ?= 8
 torture: ## random faults on a cluster, and every job accounted for: SEED=n FAULTS=n RELEASE=commit
-	LONG_TESTS=1 FAIRLEAD_SEED=$(SEED) FAIRLEAD_FAULTS=$(FAULTS) FAIRLEAD_RELEASE=$(RELEASE) go test -count=1 -timeout 30m -v -run '^TestTorture$$' ./integration/recovery
+	LONG_TESTS=1 FAIRLEAD_SEED=$(SEED) FAIRLEAD_FAULTS=$(FAULTS) FAIRLEAD_RELEASE=$(RELEASE) go test -tags long -count=1 -timeout 30m -v -run '^TestTorture$$' ./integration/recovery
 
 SEEDS ?= 200
 # A release runs only as a binary.
 TEST ?= $(if $(RELEASE),TestChecker,TestCheckerInVirtualTime)
 check: ## random operations, judged by the promises: SEED=first SEEDS=n RELEASE=commit TEST=TestChecker|TestCheckerOverADay
-	LONG_TESTS=1 FAIRLEAD_SEED=$(SEED) FAIRLEAD_SEEDS=$(SEEDS) FAIRLEAD_RELEASE=$(RELEASE) go test -count=1 -timeout 60m -v -parallel 8 -run '^$(TEST)$$' ./integration/recovery
+	LONG_TESTS=1 FAIRLEAD_SEED=$(SEED) FAIRLEAD_SEEDS=$(SEEDS) FAIRLEAD_RELEASE=$(RELEASE) go test -tags long -count=1 -timeout 60m -v -parallel 8 -run '^$(TEST)$$' ./integration/recovery
 
 lint: ## golangci-lint, built from source the first time
 	go run $(GOLANGCI) run --allow-parallel-runners ./...
@@ -82,7 +82,7 @@ scale: ## costs under load, as a table: ROW=name SIZE=usual|tenth|both
 	@go run ./integration/faults --scale --only '$(ROW)' --size '$(SIZE)'
 
 year: ## a year with the file from init, at full size on the real binary; takes hours
-	FAIRLEAD_SLOW=1 go test -count=1 -timeout 6h -parallel 1 -v -run '^TestAYear' ./integration/scale
+	FAIRLEAD_SLOW=1 go test -tags long -count=1 -timeout 6h -parallel 1 -v -run '^TestAYear' ./integration/scale
 
 sizing: ## memory and CPU by agents, queues, tenants and payload, as a table
 	@go run ./integration/faults --sizing --size '$(SIZE)'

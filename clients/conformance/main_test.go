@@ -11,6 +11,7 @@ import (
 	"testing"
 	"text/tabwriter"
 
+	"github.com/fairlead/fairlead/internal/longtest"
 	"github.com/fairlead/fairlead/internal/testbinary"
 )
 
@@ -40,6 +41,10 @@ func TestMain(m *testing.M) {
 }
 
 func run(m *testing.M) int {
+	if err := longtest.CheckTag(); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		return 1
+	}
 	flag.Parse()
 	_ = flag.Set("test.parallel", "8") // the cases wait most of the time, but each starts several programs
 	dir, err := os.MkdirTemp("", "fl-bin")

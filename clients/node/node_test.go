@@ -1,3 +1,5 @@
+//go:build long
+
 // Package node has the tests of the Node client run with those of Go.
 package node
 

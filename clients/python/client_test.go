@@ -1,3 +1,5 @@
+//go:build long
+
 // Package python has the tests of the Python client run with those of Go.
 package python
 

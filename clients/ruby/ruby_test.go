@@ -1,3 +1,5 @@
+//go:build long
+
 // Package ruby has the tests of the Ruby gem run with those of Go.
 package ruby
 

@@ -143,7 +143,7 @@ func runRowTests(r row, env []string, soakTime time.Duration, show io.Writer, ve
 
 // runPackageTests runs the named tests of one package, one at a time, and returns the set of tests that passed.
 func runPackageTests(pkg string, tests, env []string, soakTime time.Duration, show io.Writer, verbose bool) (map[string]bool, error) {
-	cmd := exec.Command("go", "test", "-json", "-count=1", "-parallel=1", "-timeout", (20*time.Minute + time.Duration(len(tests)-1)*2*time.Minute + 2*soakTime).String(),
+	cmd := exec.Command("go", "test", "-tags=long", "-json", "-count=1", "-parallel=1", "-timeout", (20*time.Minute + time.Duration(len(tests)-1)*2*time.Minute + 2*soakTime).String(),
 		"-run", "^("+strings.Join(tests, "|")+")$", pkg)
 	cmd.Env, cmd.Stderr = env, os.Stderr
 	out, err := cmd.StdoutPipe()

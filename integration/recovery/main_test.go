@@ -1,3 +1,5 @@
+//go:build long
+
 // Package recovery tests that the guarantees hold through crashes, network faults, damaged stores and restores.
 // Package integration is the guide to all suites.
 package recovery

@@ -1,3 +1,5 @@
+//go:build long
+
 // Package scale tests and measures costs under load.
 // Package integration is the guide to all suites.
 package scale

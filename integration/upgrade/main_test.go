@@ -1,3 +1,5 @@
+//go:build long
+
 // Package upgrade tests the current code together with earlier releases.
 // Package integration is the guide to all suites.
 package upgrade

@@ -3,6 +3,7 @@
 // # Guarantees
 //
 //   - With LONG_TESTS=1, which CI sets, or FAIRLEAD_SLOW=1, it skips nothing.
+//   - The files with the build tag "long" are not left out unnoticed: see [CheckTag].
 //
 // # Non-guarantees
 //

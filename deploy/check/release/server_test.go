@@ -32,7 +32,7 @@ func TestTheEmbeddedServerOfTheRelease(t *testing.T) {
 		"TestReleasedAndSourceBuildsShareAStore", "TestReleasedBuildKeepsDelayedJobsDeletedThroughAKill", "TestAFullDiskGetsNoPurge",
 		"TestARestoreReplacesStreamsThatFillTheAccountOfACluster",
 	}
-	recovery := exec.CommandContext(t.Context(), "go", "test", "-count=1", "-v", "-run", "^("+strings.Join(tests, "|")+")$", "./integration/recovery")
+	recovery := exec.CommandContext(t.Context(), "go", "test", "-tags=long", "-count=1", "-v", "-run", "^("+strings.Join(tests, "|")+")$", "./integration/recovery")
 	recovery.Dir = repository
 	recovery.Env = append(recovery.Environ(), "FAIRLEAD_BINARY="+binary, "NATS_SERVER_BINARY="+server, "LONG_TESTS=1")
 	out, err := recovery.CombinedOutput()

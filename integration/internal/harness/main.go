@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/fairlead/fairlead/internal/longtest"
 	"github.com/fairlead/fairlead/internal/testbinary"
 )
 
@@ -18,6 +19,10 @@ var (
 
 // Main builds the agent and the NATS server, runs the tests of a suite, and returns the exit code. Each suite's TestMain calls it.
 func Main(m *testing.M) int {
+	if err := longtest.CheckTag(); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		return 1
+	}
 	dir, err := os.MkdirTemp("", "fl-bin")
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
