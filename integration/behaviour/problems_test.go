@@ -6,6 +6,10 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/nats-io/nats.go"
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/integration/internal/harness"
@@ -63,7 +67,7 @@ func TestStatusNamesTheConcurrencyThatLimitsWorkers(t *testing.T) {
 	})
 }
 
-// Members hear from their leaders while the agent is still being put together.
+// Members hear from their leaders while the agent is still being put together. The starts go on until that has happened.
 func TestStartsBesideManyLedQueues(t *testing.T) {
 	harness.Slow(t)
 	harness.Parallel(t)
@@ -72,9 +76,53 @@ func TestStartsBesideManyLedQueues(t *testing.T) {
 		yaml += fmt.Sprintf("  - {name: q%d}\n", i)
 	}
 	harness.StartAgent(t, harness.Settings{NATS: server.URL, YAML: yaml})
-	for range 50 {
-		harness.StartAgent(t, harness.Settings{NATS: server.URL, YAML: yaml + "coordination: {lead: false}\n"}).Stop()
+	sent := overhear(t, server.Connect(), "fl.lead.*", nats.InboxPrefix+"fl.>")
+	for starts, hits := 0, 0; starts < 50 || hits == 0; starts++ {
+		if starts == 200 {
+			t.Fatalf("in %d starts, no leader has answered before the agent was ready", starts)
+		}
+		a := harness.Launch(t, harness.Settings{NATS: server.URL, YAML: yaml + "coordination: {lead: false}\n"})
+		answered := awaitLeadersAnswer(t, sent)
+		a.AwaitSocket()
+		a.Stop()
+		if answered.Before(readyAt(a)) {
+			hits++
+		}
+		for len(sent) > 0 {
+			<-sent
+		}
 	}
+}
+
+// awaitLeadersAnswer returns the time at which it has overheard the first answer to a request for a leader.
+func awaitLeadersAnswer(t *testing.T, sent <-chan *nats.Msg) time.Time {
+	asked := map[string]bool{} // by the subject for the answer
+	for timeout := time.After(harness.Timeout); ; {
+		select {
+		case m := <-sent:
+			if asked[m.Subject] {
+				return time.Now()
+			}
+			if strings.HasPrefix(m.Subject, "fl.lead.") {
+				asked[m.Reply] = true
+			}
+		case <-timeout:
+			t.Fatalf("no leader has answered the starting agent: %v", asked)
+		}
+	}
+}
+
+// readyAt returns the time at which an agent has logged that it is ready.
+func readyAt(a *harness.Agent) time.Time {
+	for line := range strings.Lines(a.Stderr.String()) {
+		if stamp, _, _ := strings.Cut(line, " "); strings.Contains(line, " ready: ") {
+			at, err := time.Parse(hclog.TimeFormat, stamp)
+			harness.Equal(a.T, "reading the time in the log", err, nil)
+			return at
+		}
+	}
+	a.T.Fatal("the agent has not logged that it is ready")
+	return time.Time{}
 }
 
 func TestMetricsLeaveOutWorkThatCannotRun(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -128,6 +129,13 @@ func confirmedUntil(a *harness.Agent, names []string, lines int, fault func()) m
 	return confirmed
 }
 
+// openGroups returns the folders in which the server stages the groups of the queue "q" until it has stored them.
+func openGroups(s *harness.NATSServer) []string {
+	found, _ := filepath.Glob(filepath.Join(s.Dir, "jetstream", "*", "streams", "FL_Q_q", "batches", "*")) // the pattern is valid
+	return found
+}
+
+// The rounds go on until two kills have met an open group.
 func TestAKillInTheMiddleOfAGroup(t *testing.T) {
 	harness.Slow(t)
 	harness.Parallel(t)
@@ -138,13 +146,21 @@ func TestAKillInTheMiddleOfAGroup(t *testing.T) {
 		t.Run(victim, func(t *testing.T) {
 			harness.Parallel(t)
 			q := harness.StartTrackedOn(t, harness.StartSlowDisk(t), "")
-			for round := range 5 {
+			for round, hits := 0, 0; round < 5 || hits < 2; round++ {
+				if round == 25 {
+					t.Fatalf("only %d of %d kills came in the middle of a group", hits, round)
+				}
 				_, from := q.Member.PublishUntilGrouped(q.Server)
 				names := harness.Numbered(4000, fmt.Sprint("round", round, "-"))
 				kill, start := restart(q)
+				abandoned := openGroups(q.Server) // by earlier rounds
 				confirmed := confirmedUntil(q.Member, names, 1000, func() {
-					time.Sleep(time.Duration(round) * 4 * time.Millisecond) // the next group is sent, staged, synced, stored and synced again
+					time.Sleep(time.Duration(round%5) * 4 * time.Millisecond) // the next group is sent, staged, synced, stored and synced again
+					before := openGroups(q.Server)
 					kill()
+					if slices.ContainsFunc(openGroups(q.Server), func(g string) bool { return slices.Contains(before, g) && !slices.Contains(abandoned, g) }) {
+						hits++
+					}
 				})
 				start()
 
@@ -169,10 +185,7 @@ func TestABrokenGroupIsAbandonedOnceThereIsRoom(t *testing.T) {
 	harness.Slow(t)
 	harness.Parallel(t)
 	q := harness.StartTrackedOn(t, harness.StartSlowDisk(t, "max_file_store: 2MB"), "")
-	staged := func() int {
-		found, _ := filepath.Glob(filepath.Join(q.Server.Dir, "jetstream", "*", "streams", "FL_Q_q", "batches", "*"))
-		return len(found)
-	}
+	staged := func() int { return len(openGroups(q.Server)) }
 	q.Leader.PublishUntilGrouped(q.Server)
 	results := q.Leader.BatchText("q", harness.NamedLines(harness.Numbered(3000, "job"), harness.OneKey, 1000))
 	// On a busy machine the store can be full between two groups, and then none is broken.
