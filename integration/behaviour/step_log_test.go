@@ -65,9 +65,9 @@ func TestEveryViewCallsAPausedJobPaused(t *testing.T) {
 			q := harness.StartTracked(t, settings)
 			a := q.Member
 			for id, how := range map[string]api.Settlement{
-				"sleeps": {Result: api.Snooze, Delay: "1h", Pause: api.PauseSleep},
-				"waits":  {Result: api.Snooze, Delay: "1h", Pause: api.PauseSignal},
-				"failed": {Result: api.Nack, Delay: "1h"},
+				"sleeps": {Result: api.Snooze, Delay: "1m", Pause: api.PauseSleep},
+				"waits":  {Result: api.Snooze, Delay: "1m", Pause: api.PauseSignal},
+				"failed": {Result: api.Nack, Delay: "1m"},
 			} {
 				a.SettleOne(startWithStep(a, id, api.HeaderKey, "acme"), how)
 			}
@@ -83,7 +83,7 @@ func TestEveryViewCallsAPausedJobPaused(t *testing.T) {
 			harness.Equal(t, "the counts", fmt.Sprint(status.Delayed, status.Retrying, status.PausedJobs), "3 3 2")
 			harness.WantMentions(t, "fairlead queues", a.MustRun("queues", "q"), "0 delayed, 1 retrying, 2 paused")
 			harness.WantMentions(t, "fairlead tenant", a.MustRun("tenant", "q", "acme"), "1 retrying, 0 delayed, 0 dead, 2 paused")
-			time.Sleep(time.Hour)
+			time.Sleep(time.Minute)
 			harness.Equal(t, "the paused jobs after their time", a.Queue("q").PausedJobs, 0)
 		})
 	}
