@@ -1,7 +1,6 @@
 package broker
 
 import (
-	"context"
 	"strconv"
 	"strings"
 	"time"
@@ -10,10 +9,8 @@ import (
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/broker/headers"
-	"github.com/fairlead/fairlead/agent/broker/wire"
 	"github.com/fairlead/fairlead/agent/internal/member/inflight"
 	"github.com/fairlead/fairlead/agent/queue"
-	"github.com/fairlead/fairlead/config"
 )
 
 // Message is a job that the queue's leader has assigned to this agent. No other agent gets the job until it is finished
@@ -66,18 +63,6 @@ func (c *Client) Taken(name string, t *queue.Taken, take uint64, asked time.Time
 		c.counters.PoisonWeights.Add(1)
 	}
 	return m
-}
-
-// Describe completes a message from [Referred] with the job's level, tenant, headers and time, which it reads from the
-// queue's stream. It leaves m unchanged if the job is no longer there.
-func (c *Client) Describe(ctx context.Context, def *config.Queue, m *Message) error {
-	stored, err := c.wire.Read(ctx, c.names.Stream(m.Queue), wire.Look{Seq: m.Seq})
-	if stored == nil {
-		return err
-	}
-	at := queue.AddressOf(def, stored.Subject[len(c.names.SubjectPrefix(m.Queue)):])
-	m.Level, m.Key, m.Fields, m.EnqueuedAt = at.Level, at.Key, headers.Read(stored.Header), stored.Time
-	return nil
 }
 
 // Payload returns the payload as it was published, and decompresses it if necessary. limit bounds the decompressed

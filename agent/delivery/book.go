@@ -64,7 +64,9 @@ type Book struct {
 	// unconfirmed has an entry for each expired delivery whose return the leader has not confirmed yet. The app may
 	// have extended the delivery at another agent, so its settlements wait here for the leader's reply.
 	unconfirmed map[uint64][]foreignSettlement
-	byMessage   map[jobKey]*entry // deliveries that are live or finishing
+	adoptions   map[string]*adoption    // by token
+	forwarded   map[forwarding][]waiter // the repeats of each result that settleForeign has sent
+	byMessage   map[jobKey]*entry       // deliveries that are live or finishing
 	sessions    map[string]*Session
 	processes   map[string]*process // the worker processes that have a name, by their marks
 	workers     map[*process]bool   // all worker processes
@@ -97,6 +99,8 @@ func New(l Leaders) *Book {
 		wakeExpiry:      make(chan struct{}, 1),
 		byToken:         make(map[string]*entry),
 		unconfirmed:     make(map[uint64][]foreignSettlement),
+		adoptions:       make(map[string]*adoption),
+		forwarded:       make(map[forwarding][]waiter),
 		byMessage:       make(map[jobKey]*entry),
 		sessions:        make(map[string]*Session),
 		processes:       make(map[string]*process),

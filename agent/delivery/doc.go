@@ -57,5 +57,5 @@
 //
 //   - Delivery is at least once: a slow app may still be working on a job whose lease has expired.
 //   - While a queue has no leader, settlements wait. A caller that stops waiting gets the status unavailable, and can
-//     retry.
+//     retry. A repeat sends nothing more to the leader.
 package delivery

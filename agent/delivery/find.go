@@ -9,7 +9,7 @@ import (
 // these:
 //
 //   - [api.StatusOK], if this registry tracks the delivery and the app may go on with the job.
-//   - "", if only the queue's leader knows. The message then identifies only the job and its delivery.
+//   - "", if only the queue's leader knows. The message then identifies the job and its delivery, and may have nothing else.
 //   - Otherwise, the status that an extend would get. The message is nil.
 func (b *Book) Find(token string) (*broker.Message, api.Status) {
 	b.mu.Lock()
@@ -20,6 +20,9 @@ func (b *Book) Find(token string) (*broker.Message, api.Status) {
 			return nil, status
 		}
 		return e.m, api.StatusOK
+	}
+	if a := b.adoptions[token]; a != nil {
+		return new(a.known), ""
 	}
 	if id, ok := b.tokens.parse(token); ok {
 		_, unconfirmed := b.unconfirmed[id]

@@ -1,6 +1,8 @@
 package delivery
 
 import (
+	"cmp"
+
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/broker"
 	"github.com/fairlead/fairlead/agent/queue"
@@ -30,33 +32,62 @@ func appendForeignLocked(list []foreignSettlement, w waiter, s *Settlement) []fo
 	return list
 }
 
+// forwarding identifies a result that is on its way to the leader.
+type forwarding struct {
+	token  string
+	result api.Result
+}
+
 // settleForeign forwards an app's report about an unknown delivery to the queue's leader, and passes the leader's
 // status to the waiting caller. If the report extends the lease and the leader agrees, this registry tracks the
 // delivery from then on.
+//
+// Apps repeat their reports for as long as there is no leader. A repeat waits for the answer to the first report.
 func (b *Book) settleForeign(o foreignSettlement) {
-	answer := func(st api.Status) {
-		b.mu.Lock()
-		defer b.mu.Unlock()
-		// If the delivery was adopted in the meantime, this settlement has ended it.
-		if e := b.byToken[o.s.token]; e != nil && e.state == live && o.s.result != api.Extend {
-			b.closeLocked(e, outcomeUnknown, b.now())
-			b.decrementInFlightLocked(1)
-		}
-		o.w.resolveLocked(st)
+	b.mu.Lock()
+	if o.s.result == api.Extend {
+		a, start := b.adoptLocked(o.s.token, o.m)
+		o.s.progress = cmp.Or(o.s.progress, a.extension.progress)
+		a.extension, a.waiters = o.s, addWaiterLocked(a.waiters, o.w)
+		b.mu.Unlock()
+		start()
+		return
 	}
-	switch o.s.result {
-	case api.Ack:
+	key := forwarding{o.s.token, o.s.result}
+	repeats, isRepeat := b.forwarded[key]
+	if isRepeat {
+		repeats = addWaiterLocked(repeats, o.w)
+	}
+	b.forwarded[key] = repeats
+	b.mu.Unlock()
+	answer := func(st api.Status) { b.finishForwarding(key, o.w, st) }
+	switch {
+	case isRepeat:
+	case o.s.result == api.Ack:
 		b.leaders.Finish([]*broker.Message{o.m}, []queue.Settlement{o.s.toQueueSettlement()}, func(st []api.Status) { answer(st[0]) })
-	case api.Extend:
-		b.adopt(o.s.token, o.m, func(e *entry) { b.renewLocked(e, o.s.lease, b.now()) }, func(st api.Status) {
-			if st == api.StatusOK {
-				b.reportProgress(progress{o.m, o.s.progress})
-			}
-			answer(st)
-		})
 	default:
 		b.leaders.Return(o.m, o.s.toQueueSettlement(), answer)
 	}
+}
+
+// finishForwarding passes the leader's status for a forwarded result to its first sender, and answers the repeats as the
+// leader would.
+func (b *Book) finishForwarding(key forwarding, first waiter, st api.Status) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	// If the delivery was adopted in the meantime, this settlement has ended it.
+	if e := b.byToken[key.token]; e != nil && e.state == live {
+		b.closeLocked(e, outcomeUnknown, b.now())
+		b.decrementInFlightLocked(1)
+	}
+	first.resolveLocked(st)
+	if st == api.StatusOK && key.result == api.Ack {
+		st = api.StatusAlreadySettled
+	}
+	for _, w := range b.forwarded[key] {
+		w.resolveLocked(st)
+	}
+	delete(b.forwarded, key)
 }
 
 // Lose is called when the leader of the named queue takes running jobs away from this agent. It ends the listed

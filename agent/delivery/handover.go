@@ -1,6 +1,7 @@
 package delivery
 
 import (
+	"maps"
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
@@ -26,7 +27,7 @@ func (b *Book) ExpectStop() {
 }
 
 // ExpectAdoption makes [Book.ReturnAll] leave running jobs with their workers, for the next agent to adopt. Unless that
-// agent follows at once, the jobs of a worker without a session are still returned.
+// agent follows at once, the jobs of a worker without a session are still returned, except for those that hold a lock.
 func (b *Book) ExpectAdoption(atOnce bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -75,7 +76,7 @@ func (b *Book) ReturnAll() {
 			if b.restarts && e.written { // the leader may never confirm its result
 				b.noteLeftLocked(e, nil)
 			}
-		case b.expectsAdoption && e.written && e.revoked != api.RevokedTimeout && (b.restarts || !e.lacksSession()):
+		case b.expectsAdoption && e.written && e.revoked != api.RevokedTimeout && (b.restarts || !e.lacksSession() || e.m.Lock != ""):
 			b.leaveLocked(e)
 		default:
 			reason := queue.CutOff
@@ -99,10 +100,34 @@ func (b *Book) leaveLocked(e *entry) {
 
 // noteLeftLocked lists a delivery for the next agent. running is its job, or nil if the delivery is ending.
 func (b *Book) noteLeftLocked(e *entry, running *broker.Message) {
-	b.left.Jobs = append(b.left.Jobs, handover.Job{Token: e.token, Deadline: b.start.Add(e.deadline).Round(0)})
+	b.left.Jobs = append(b.left.Jobs, handover.Job{Token: e.token, Deadline: b.start.Add(e.deadline).Round(0), Stored: storedPartOf(e.m)})
 	if running != nil {
 		b.leftRunning = append(b.leftRunning, running)
 	}
+}
+
+// notedHeaders are the app's headers that the agent reads while a job runs. The others stay out of the note, because they
+// may be large or secret.
+var notedHeaders = []string{api.RetryHeader, "traceparent", "tracestate"}
+
+// storedPartOf returns what the next agent would otherwise read from the stream, or the zero value if m lacks that too.
+func storedPartOf(m *broker.Message) handover.Stored {
+	if m.EnqueuedAt.IsZero() {
+		return handover.Stored{}
+	}
+	s := handover.Stored{At: m.EnqueuedAt, Level: m.Level, Key: m.Key, ID: m.ID, Kind: m.Kind, Lock: m.Lock, StepsOf: m.StepsOf, Headers: map[string]string{}}
+	for _, name := range notedHeaders {
+		if value := m.Headers[name]; value != "" {
+			s.Headers[name] = value
+		}
+	}
+	return s
+}
+
+// restoreStoredPart is the reverse of storedPartOf.
+func restoreStoredPart(m *broker.Message, s *handover.Stored) {
+	m.EnqueuedAt, m.Level, m.Key, m.ID, m.Kind, m.Lock, m.StepsOf = s.At, s.Level, s.Key, s.ID, s.Kind, s.Lock, s.StepsOf
+	maps.Copy(m.Headers, s.Headers)
 }
 
 // Left returns the note that lists the deliveries that [Book.ReturnAll] has left for the next agent. It also returns the
@@ -125,22 +150,24 @@ func (b *Book) Inherit(note handover.Note, ackWait func(queue string) time.Durat
 			continue
 		}
 		from, patience := originOf(job.Token, m.Queue), ackWait(m.Queue)
-		if time.Since(note.Stopped) >= max(from.lease, minOutage) {
-			b.mu.Lock()
-			b.lapsed[job.Token] = true
-			b.mu.Unlock()
-		}
 		if from.process == "" {
 			patience = max(patience, min(time.Until(job.Deadline), MaxLease))
 		}
-		awaitWorker := func(e *entry) {
+		restoreStoredPart(m, &job.Stored)
+		b.mu.Lock()
+		if time.Since(note.Stopped) >= max(from.lease, minOutage) {
+			b.lapsed[job.Token] = true
+		}
+		a, start := b.adoptLocked(job.Token, m)
+		a.inherited = func(e *entry) {
 			if e.unclaimed {
 				e.deadline = b.now() + patience
 				b.scheduleExpiryLocked(e.deadline)
 				time.AfterFunc(reconnectPatience, func() { b.freeSlotIfAbandoned(e) })
 			}
 		}
-		b.adopt(job.Token, m, awaitWorker, func(api.Status) {})
+		b.mu.Unlock()
+		start()
 	}
 }
 

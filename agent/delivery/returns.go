@@ -26,7 +26,7 @@ func (b *Book) markLostLocked(e *entry, f outcome, result Result, reason string)
 	ret := pendingReturn{m: e.m, entry: e, result: result, settlement: queue.Settlement{Result: e.lossResult(), Reason: reason}}
 	switch {
 	case !e.written:
-	case e.revoked == api.RevokedTimeout:
+	case e.revoked == api.RevokedTimeout && !e.unclaimed: // an unclaimed job may have ended with the stop, long before its limit
 		ret = e.timeoutReturn(nil)
 	case result == Drained:
 		ret.settlement.Stop = queue.AgentStop

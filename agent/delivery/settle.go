@@ -3,6 +3,7 @@ package delivery
 import (
 	"cmp"
 	"context"
+	"slices"
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
@@ -20,6 +21,8 @@ type settleCall struct {
 	progress []progress
 	returns  []pendingReturn
 	foreign  []foreignSettlement
+
+	abandoned bool // the caller has stopped waiting
 }
 
 // progress is the progress report that came with a lease extension. An empty value means that there was none.
@@ -33,6 +36,12 @@ type progress struct {
 type waiter struct {
 	c *settleCall
 	i int
+}
+
+// addWaiterLocked adds the repeat of a settlement to a list of such repeats. It drops those whose callers have stopped
+// waiting, so that the list does not grow while a queue has no leader.
+func addWaiterLocked(list []waiter, w waiter) []waiter {
+	return append(slices.DeleteFunc(list, func(old waiter) bool { return old.c.abandoned }), w)
 }
 
 // Settle applies what an app reports about its jobs (ack, nack, reject, snooze or extend), and returns the status of
@@ -123,7 +132,7 @@ func (b *Book) beginLocked(w waiter, s *Settlement, now instant) {
 	}
 	if e.state != live { // another settlement came first, and its result decides this one
 		w.c.pending++
-		e.duplicates = append(e.duplicates, w)
+		e.duplicates = addWaiterLocked(e.duplicates, w)
 		return
 	}
 	if !e.holdsConsumerLease() {
@@ -141,7 +150,12 @@ func (b *Book) beginLocked(w waiter, s *Settlement, now instant) {
 	b.checkLimitLocked(e, now)
 	switch {
 	case s.result == api.Extend:
-		b.extendLocked(w, e, s, now)
+		st := b.extendLocked(e, s.lease, now)
+		if st == api.StatusOK {
+			b.counts.Extended++
+			w.c.progress = append(w.c.progress, progress{e.m, s.progress})
+		}
+		w.setLocked(st)
 	case s.result == api.Ack && e.revoked != api.RevokedTimeout:
 		w.c.pending++
 		e.state, e.settler, e.settledAt = finishing, w, now
@@ -151,33 +165,24 @@ func (b *Book) beginLocked(w waiter, s *Settlement, now instant) {
 	}
 }
 
-// extendLocked handles an app's request for more time for a running job. It renews the job's lease, and queues any
-// progress report for the queue's leader. If the app has been told to stop the job, the request gets the status
-// cancelled or expired instead.
-func (b *Book) extendLocked(w waiter, e *entry, s *Settlement, now instant) {
+// extendLocked starts a new lease for a job that its worker has extended. With 0, it is as long as the first one. An adopted
+// job also joins its worker's session, which the clients open before they extend. If the app has been told to stop the job,
+// the status is cancelled or expired, and the lease stays as it is.
+func (b *Book) extendLocked(e *entry, lease time.Duration, now instant) api.Status {
+	e.unclaimed = false
 	switch e.revoked {
 	case api.RevokedCancelled:
-		w.setLocked(api.StatusCancelled)
-		return
+		return api.StatusCancelled
 	case api.RevokedTimeout:
-		w.setLocked(api.StatusExpired)
-		return
+		return api.StatusExpired
 	}
-	b.counts.Extended++
-	b.renewLocked(e, s.lease, now)
-	w.c.progress = append(w.c.progress, progress{e.m, s.progress})
-	w.setLocked(api.StatusOK)
-}
-
-// renewLocked starts a new lease for a job that its worker has extended. With 0, it is as long as the first one. An
-// adopted job also joins its worker's session, which the clients open before they extend.
-func (b *Book) renewLocked(e *entry, lease time.Duration, now instant) {
-	e.renewedAt, e.deadline, e.unclaimed = now, now+cmp.Or(lease, e.lease), false
+	e.renewedAt, e.deadline = now, now+cmp.Or(lease, e.lease)
 	b.scheduleExpiryLocked(e.deadline)
 	if e.detached() && !b.closed && b.attachLocked(e) {
 		m, worker := e.m, e.session.Worker
 		b.loops.Go(func() { b.adopter.JoinWorker(m, worker) })
 	}
+	return api.StatusOK
 }
 
 // reportProgress forwards the non-empty progress reports to the leaders of their queues.
@@ -198,7 +203,7 @@ func (b *Book) nackLocked(w waiter, e *entry, s *Settlement, now instant) {
 	e.state, e.settler, e.settledAt = returning, w, now
 	ret := pendingReturn{m: e.m, entry: e, settlement: s.toQueueSettlement(), result: Nacked}
 	switch {
-	case e.revoked == api.RevokedTimeout:
+	case e.revoked == api.RevokedTimeout && s.stop != queue.AgentStop: // see Book.lapsed
 		ret = e.timeoutReturn(s.cost)
 	case isInKindGrace(e, s):
 		ret.result, ret.settlement = Snoozed, putOff(e, s)
@@ -256,6 +261,7 @@ func (c *settleCall) decrementLocked() {
 func (b *Book) partialResults(c *settleCall) []api.SettleResult {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	c.abandoned = true
 	results := make([]api.SettleResult, len(c.results))
 	copy(results, c.results)
 	for i := range results {

@@ -107,6 +107,7 @@ type Member struct {
 	requests          []*pendingRequest   // pending, in order of deadline
 	expiryScheduled   bool
 	outbox            outbox
+	transfers         transfers
 	idle              idlePeriod
 	minRoundTrip      time.Duration // the shortest round trip to this leader; 0 if not measured
 	definitionVersion int           // counts the changes of the definition

@@ -207,6 +207,11 @@ type Adopt struct {
 	No    uint64           `json:"no"`
 	// Leave says that the sender holds the job, and is about to stop; see [queue.Queue.Leave]. An older leader ignores it.
 	Leave bool `json:"leave,omitempty"`
+	// Inherit says that the sender has the job from the previous agent's note; see [queue.Queue.Inherit]. An older leader
+	// ignores it.
+	Inherit bool `json:"inherit,omitempty"`
+	// Kind is the job's kind, or nil if the sender does not know it. It spares the leader a read.
+	Kind *string `json:"kind,omitempty"`
 }
 
 // Do is a request to the leader on behalf of an operator or a publisher. One of its fields selects the operation.

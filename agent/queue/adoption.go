@@ -23,19 +23,27 @@ const liveSilence = 3 * time.Second
 // token argument identifies the original delivery, and stays valid. The "by" argument identifies the new holder. Adopt
 // returns false if job seq is not running under that token, or is being revoked.
 func (q *Queue) Adopt(now time.Time, seq uint64, token, by journal.Delivery) bool {
-	return q.transfer(now, seq, token, by, false)
+	return q.StatusOf(now, seq, token) == OK && q.transfer(now, seq, token, by, false)
 }
+
+// Inherit is like [Queue.Adopt], for a job that the previous agent has left in a clean stop. It also transfers a job whose
+// time limit has passed. Only the new agent can find out whether that job ran for so long, or was cut off by the stop.
+func (q *Queue) Inherit(now time.Time, seq uint64, token, by journal.Delivery) bool {
+	status := q.StatusOf(now, seq, token)
+	r, out := q.state.Out[seq]
+	return (status == OK || out && r.Token() == token) && q.transfer(now, seq, token, by, false)
+}
+
+// KindOf returns the kind of the running job seq. It is "" if the job has none, or if an earlier leader has started it.
+func (q *Queue) KindOf(seq uint64) string { return q.usage.kindOf[seq] }
 
 // Leave is like [Queue.Adopt], for an agent that is about to stop cleanly. If no other agent adopts the job within
 // ack_wait, the job returns to the queue, and its attempt is excused.
 func (q *Queue) Leave(now time.Time, seq uint64, token, by journal.Delivery) bool {
-	return q.transfer(now, seq, token, by, true)
+	return q.StatusOf(now, seq, token) == OK && q.transfer(now, seq, token, by, true)
 }
 
 func (q *Queue) transfer(now time.Time, seq uint64, token, by journal.Delivery, left bool) bool {
-	if q.StatusOf(now, seq, token) != OK {
-		return false
-	}
 	r := q.state.Out[seq]
 	if left && r.Boot != by.Boot {
 		return false // the next agent has adopted it already

@@ -22,4 +22,19 @@ type Note struct {
 type Job struct {
 	Token    string    `json:"token"`
 	Deadline time.Time `json:"deadline"` // when its lease ends
+	// Stored spares the next agent a read of the job's payload. It is zero if the agent did not know the job's headers, and in
+	// the note of 1.1.0.
+	Stored Stored `json:"stored,omitzero"`
+}
+
+// Stored is the part of a stored job that its agent needs while the job runs.
+type Stored struct {
+	At      time.Time         `json:"at"`
+	Level   int               `json:"level,omitempty"`
+	Key     string            `json:"key,omitempty"`
+	ID      string            `json:"id,omitempty"`
+	Kind    string            `json:"kind,omitempty"`
+	Lock    string            `json:"lock,omitempty"`
+	StepsOf string            `json:"steps_of,omitempty"`
+	Headers map[string]string `json:"headers,omitempty"` // only those that the agent reads itself
 }

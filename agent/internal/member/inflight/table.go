@@ -96,6 +96,11 @@ type Attempt struct {
 	Past      journal.Past  `json:"past,omitzero"`
 	TimeLimit time.Duration `json:"time_limit,omitempty"` // 0 means none
 	Elapsed   time.Duration `json:"elapsed,omitempty"`    // since the attempt began; 0 if that is unknown
+	// Line is the job's subject without the queue's prefix. A leader of 1.1.0 sets none of these three, and no leader knows the
+	// kind of a job that an earlier one has started.
+	Line string `json:"line,omitempty"`
+	Lock string `json:"lock,omitempty"`
+	Kind string `json:"kind,omitempty"`
 }
 
 // Table holds one queue's jobs that are in flight at this agent. The zero value is empty.

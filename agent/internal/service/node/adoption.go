@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -13,19 +14,20 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/member/inflight"
 	"github.com/fairlead/fairlead/agent/leader"
 	"github.com/fairlead/fairlead/agent/queue"
+	"github.com/fairlead/fairlead/config"
 )
 
-// describeTimeout limits the read of a job that is being adopted. The adoption goes ahead without it.
+// describeTimeout limits the read of a job that is adopted without a note. The adoption goes ahead without it.
 const describeTimeout = time.Second
 
 // Adopt asks the leader to make this agent responsible for a delivery that another agent process made.
 func (st settler) Adopt(m *broker.Message, done func(api.Status)) {
-	st.AdoptInto(m, m.Queue, func(status api.Status, _ delivery.Owner, _ time.Duration) { done(status) })
+	st.AdoptInto(m, m.Queue, false, func(status api.Status, _ delivery.Owner, _ time.Duration) { done(status) })
 }
 
 // AdoptInto is like Adopt, and makes m an ordinary job of the named capsule. The callback also gets the capsule that has
-// the job, and its lease.
-func (st settler) AdoptInto(m *broker.Message, name string, done func(api.Status, delivery.Owner, time.Duration)) {
+// the job, and its lease. An inherited job comes from the previous agent's note.
+func (st settler) AdoptInto(m *broker.Message, name string, inherited bool, done func(api.Status, delivery.Owner, time.Duration)) {
 	n, member := st.node, st.node.Member(m.Queue)
 	if member == nil {
 		done(api.StatusUnknown, nil, 0)
@@ -33,22 +35,44 @@ func (st settler) AdoptInto(m *broker.Message, name string, done func(api.Status
 	}
 	c, lease := n.capsuleForAdopted(name, m.Queue)
 	finish := c.Reserve(m.Queue)
-	adopted := func(status queue.Status, job *inflight.Job, attempt *inflight.Attempt) {
-		m.Job, m.Assigned = job, time.Now()
-		if def, _ := n.Definition(m.Queue); attempt != nil {
-			m.Attempt, m.Snoozes, m.TimeLimit, m.Assigned = attempt.Number, int(attempt.Past.Snoozes), attempt.TimeLimit, m.Assigned.Add(-attempt.Elapsed)
-			m.MaxAttempts, m.UnknownKindGrace = queue.AttemptLimit(def.Retry.MaxAttempts, int(attempt.Past.Excused)), def.UnknownKindGrace
+	ask := func(member *leader.Member) {
+		r := leader.Adopt{Seq: m.Seq, Token: tokenOf(m), Inherit: inherited}
+		if !m.EnqueuedAt.IsZero() {
+			r.Kind = new(m.Kind)
 		}
-		finish(job)
-		done(status, c, lease)
+		member.Transfer(r, func(status queue.Status, job *inflight.Job, attempt *inflight.Attempt) {
+			def, _ := n.Definition(m.Queue)
+			completeAdopted(&def, m, job, attempt)
+			finish(job)
+			done(status, c, lease)
+		})
+	}
+	if !m.EnqueuedAt.IsZero() { // the note had its headers
+		member.Post(ask)
+		return
 	}
 	go func() {
 		ctx, cancel := context.WithTimeout(n.Life, describeTimeout)
 		defer cancel()
 		def, _ := n.Definition(m.Queue)
-		_ = n.Client.Describe(ctx, &def, m) // only views and statistics need the job's tenant and kind
-		member.Post(func(member *leader.Member) { member.Transfer(leader.Adopt{Seq: m.Seq, Token: tokenOf(m)}, adopted) })
+		n.Client.TryDescribe(ctx, &def, m) // only views and statistics need more than the leader knows
+		member.Post(ask)
 	}()
+}
+
+// completeAdopted adds the leader's answer to the adopted job m. The attempt may be nil.
+func completeAdopted(def *config.Queue, m *broker.Message, job *inflight.Job, attempt *inflight.Attempt) {
+	m.Job, m.Assigned = job, time.Now()
+	m.Level = min(m.Level, def.Levels-1) // the previous agent may have had more levels
+	if attempt == nil {
+		return
+	}
+	m.Attempt, m.Snoozes, m.TimeLimit, m.Assigned = attempt.Number, int(attempt.Past.Snoozes), attempt.TimeLimit, m.Assigned.Add(-attempt.Elapsed)
+	m.MaxAttempts, m.UnknownKindGrace = queue.AttemptLimit(def.Retry.MaxAttempts, int(attempt.Past.Excused)), def.UnknownKindGrace
+	if attempt.Line != "" {
+		at := queue.AddressOf(def, attempt.Line)
+		m.Level, m.Key, m.Lock, m.Kind = at.Level, at.Key, cmp.Or(m.Lock, attempt.Lock), cmp.Or(m.Kind, attempt.Kind)
+	}
 }
 
 // capsuleForAdopted returns the capsule for an adopted job of a queue, and that capsule's lease. It is the named capsule,

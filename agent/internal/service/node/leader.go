@@ -15,7 +15,7 @@ import (
 // AskLeader sends request d to the leader of the named queue, and returns the answer. If no leader answers, it retries
 // for as long as a failover may take.
 func (n *Node) AskLeader(ctx context.Context, name string, d leader.Do) (*leader.Answer, error) {
-	answer, ok := leadercall.Ask(ctx, n.Member(name).Do, d)
+	answer, ok := n.caller.Ask(ctx, n.Member(name).Do, d)
 	if !ok {
 		return nil, n.LeaderUnavailableError(name)
 	}

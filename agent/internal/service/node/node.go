@@ -18,6 +18,7 @@ import (
 	"github.com/fairlead/fairlead/agent/group"
 	"github.com/fairlead/fairlead/agent/internal/member/handover"
 	"github.com/fairlead/fairlead/agent/internal/service/node/candidacy"
+	"github.com/fairlead/fairlead/agent/internal/service/node/leadercall"
 	"github.com/fairlead/fairlead/agent/internal/service/node/roster"
 	"github.com/fairlead/fairlead/agent/internal/service/problems"
 	"github.com/fairlead/fairlead/config"
@@ -58,6 +59,7 @@ type Node struct {
 
 	shared  sharedByMembers
 	backOff backOffs
+	caller  leadercall.Caller
 
 	inherited  handover.Note // from the previous agent; set by Join
 	bequeathed handover.Note // for the next agent; only the goroutine that stops this one uses it

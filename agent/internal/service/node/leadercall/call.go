@@ -15,6 +15,10 @@ const (
 	failoverTime = 4 * time.Second
 	// retryPause is the delay before Ask retries a failed request.
 	retryPause = 20 * time.Millisecond
+	// Every running job may be asking while there is no leader. So the pause grows by retryPause for each callsPerPause calls
+	// that are retrying, up to maxRetryPause.
+	callsPerPause = 32
+	maxRetryPause = time.Second
 )
 
 // ErrCountUnknown is returned when a cancellation or a purge found no jobs after an answer from the leader was lost.
@@ -30,9 +34,12 @@ var ErrLeaderTooOld = &api.Error{Code: api.CodeBroker, Message: "the queue's lea
 // Func sends one request to the leader of one queue, and waits for the answer.
 type Func func(context.Context, leader.Do) (*leader.Answer, error)
 
+// Caller repeats the requests of one agent. The zero value is ready to use, and it is safe for concurrent use.
+type Caller struct{ retrying atomic.Int64 }
+
 // Ask sends a request through the given function, and retries until a queue's leader answers. It returns false if ctx
 // ends or failoverTime passes first.
-func Ask(ctx context.Context, send Func, request leader.Do) (_ *leader.Answer, ok bool) {
+func (c *Caller) Ask(ctx context.Context, send Func, request leader.Do) (_ *leader.Answer, ok bool) {
 	ctx, cancel := context.WithTimeout(ctx, failoverTime)
 	defer cancel()
 	for {
@@ -43,18 +50,28 @@ func Ask(ctx context.Context, send Func, request leader.Do) (_ *leader.Answer, o
 		if lost, tracked := ctx.Value(lostAnswerKey{}).(*atomic.Bool); tracked && errors.Is(err, leader.ErrAnswerLost) {
 			lost.Store(true)
 		}
-		select {
-		case <-time.After(retryPause):
-		case <-ctx.Done():
+		if !c.pause(ctx) {
 			return nil, false
 		}
+	}
+}
+
+// pause waits until the next try, and returns false if ctx ends first.
+func (c *Caller) pause(ctx context.Context) bool {
+	calls := c.retrying.Add(1)
+	defer c.retrying.Add(-1)
+	select {
+	case <-time.After(min(retryPause*time.Duration(1+calls/callsPerPause), maxRetryPause)):
+		return true
+	case <-ctx.Done():
+		return false
 	}
 }
 
 type lostAnswerKey struct{}
 
 // TrackLostAnswers lets the caller learn whether a retried request might have been executed more than once. It returns
-// a derived context and a flag. [Ask] sets the flag if it is called with that context and loses the answer to a request
+// a derived context and a flag. [Caller.Ask] sets the flag if it is called with that context and loses the answer to a request
 // that the leader might have executed.
 func TrackLostAnswers(ctx context.Context) (context.Context, *atomic.Bool) {
 	lost := new(atomic.Bool)

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -21,7 +23,7 @@ func TestAskRetriesThroughAFailoverAndNotesLostAnswers(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			began := time.Now()
 			ctx, lost := TrackLostAnswers(t.Context())
-			_, ok := Ask(ctx, func(context.Context, leader.Do) (*leader.Answer, error) {
+			_, ok := new(Caller).Ask(ctx, func(context.Context, leader.Do) (*leader.Answer, error) {
 				if time.Since(began) < c.lasts {
 					return nil, c.failure
 				}
@@ -32,6 +34,33 @@ func TestAskRetriesThroughAFailoverAndNotesLostAnswers(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestThousandsOfCallsRetryAboutOnceASecond(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const calls = 2000
+		var caller Caller
+		var tries, answered atomic.Int64
+		var all sync.WaitGroup
+		leaderAt := time.Now().Add(2 * time.Second)
+		for range calls {
+			all.Go(func() {
+				_, ok := caller.Ask(t.Context(), func(context.Context, leader.Do) (*leader.Answer, error) {
+					if tries.Add(1); time.Now().Before(leaderAt) {
+						return nil, leader.ErrNoAnswer
+					}
+					return &leader.Answer{}, nil
+				}, leader.Do{})
+				if ok {
+					answered.Add(1)
+				}
+			})
+		}
+		all.Wait()
+		if answered.Load() != calls || tries.Load() > 5*calls {
+			t.Errorf("%d of %d calls were answered, after %d tries", answered.Load(), calls, tries.Load())
+		}
+	})
 }
 
 func TestPurgeAddsUpItsBatches(t *testing.T) {
