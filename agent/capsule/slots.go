@@ -122,7 +122,7 @@ func (c *Capsule) assign(s *source, messages []*broker.Message, now time.Time) {
 		}
 		p.messages = append(p.messages, m)
 		c.delivered++
-		m.Assigned = now
+		m.Assigned, c.lastDelivery = now, now
 		c.streak.noteStart(now)
 		s.trial.noteStart(now)
 		if len(p.messages) == p.max || m.Job.Isolation() == journal.Alone {

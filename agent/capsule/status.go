@@ -50,4 +50,6 @@ type Status struct {
 	Slowed []string
 	// Isolating is true while a worker gets no new jobs, so that a job that may crash it can run alone.
 	Isolating bool
+	// LastDelivery is when a worker last got a job. It is zero if none has.
+	LastDelivery time.Time
 }

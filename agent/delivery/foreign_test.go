@@ -311,3 +311,41 @@ func TestATokenCarriesTheTermsOfItsDelivery(t *testing.T) {
 		}
 	}
 }
+
+// leaderlessBroker answers an adoption only when the test does.
+type leaderlessBroker struct {
+	fakeBroker
+	adoptions []func(api.Status)
+}
+
+func (f *leaderlessBroker) Adopt(_ *broker.Message, done func(api.Status)) {
+	f.adoptions = append(f.adoptions, done)
+}
+
+func TestRepeatsDoNotPileUpWhileThereIsNoLeader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a, _, msgs := newJoinedBook("aa")
+		f := &leaderlessBroker{fakeBroker: fakeBroker{manual: true}}
+		b := New(f)
+		defer a.Close()
+		defer b.Close()
+		ds := deliver(t, a, &fakeOwner{}, msgs, time.Minute, nil)
+		list := []Settlement{{token: ds[0].Token, result: api.Extend}, {token: ds[1].Token, result: api.Ack}, {token: ds[2].Token, result: api.Nack}}
+		for range 100 {
+			_, results := b.Begin(list)
+			results(t.Context(), time.Second)
+		}
+		_, results := b.Begin(list)
+		waiters := len(b.adoptions[ds[0].Token].waiters) + len(b.forwarded[forwarding{ds[1].Token, api.Ack}])
+		if len(f.adoptions) != 1 || len(f.finishes) != 1 || len(f.pending) != 1 || waiters != 2 {
+			t.Fatalf("%d adoptions, %d acks and %d nacks were sent, and %d repeats wait", len(f.adoptions), len(f.finishes), len(f.pending), waiters)
+		}
+		f.adoptions[0](api.StatusOK)
+		f.finish()
+		f.giveBack(api.StatusOK)
+		got := results(t.Context(), time.Second)
+		for i, want := range []api.Status{api.StatusOK, api.StatusAlreadySettled, api.StatusOK} {
+			wantStatus(t, string(list[i].result), got[i].Status, want)
+		}
+	})
+}

@@ -46,7 +46,7 @@ func (q *Queue) Pulse(now time.Time) *Pulse {
 	held, u := q.HeldBack(now, 1), q.usage.queue
 	return &Pulse{
 		Waiting: q.waitingFrom(0), Later: countLater(&q.jobs.Counts), InFlight: q.jobs.InFlight(),
-		Started: u.Started, Acked: u.Acked, Failed: u.Failed, Held: held, AtShare: q.AtShare(), Suggestion: q.suggestion(),
+		Started: u.Started, Acked: u.Acked, Failed: u.Failed, Held: held, AtShare: q.AtShare(), Suggestion: q.suggestion(true),
 		AwaitingRoom: q.roomWaits.len(), Stall: q.describeStall(),
 	}
 }

@@ -70,7 +70,7 @@ const busiestKeys = 32
 // stream. Get them from [Queue.Oldest] and [Queue.OldestRunnable].
 func (q *Queue) Numbers(now time.Time, keys int) *Numbers {
 	n := &Numbers{Held: q.HeldBack(now, max(keys, 1)), Odd: max(q.waiting.odd, 0)}
-	n.Usage, n.Suggestion = q.usage.queue.read(q.at), q.suggestion()
+	n.Usage, n.Suggestion = q.usage.queue.read(q.at), q.suggestion(false)
 	n.Kinds, n.StoppedBy = q.kindStats(), q.stoppedBy()
 	capacity, runnable := q.startable(), 0
 	for level := range q.def.Levels {

@@ -179,9 +179,20 @@ func TestTheStatusNamesWhatFreesSlots(t *testing.T) {
 		expect.Equal(t, "the advice before anybody has waited", s.q.Pulse(s.now).Suggestion, "")
 		s.reportFor(stuckAfter, 3)
 		expect.Equal(t, "the advice", s.q.Pulse(s.now).Suggestion, `queue q: slow jobs of tenant "busy" hold 3 of the 3 busy slots while other tenants wait. `+
-			"Turns cannot free a slot: "+want+" limit the tenant with a plan's in_flight. "+
-			"No setting ends a job that is running, so then restart the workers, and kill any that does not stop. Their jobs return to the queue, unless they have no attempt left")
+			"Turns cannot free a slot: "+want+" limit the tenant with a plan's in_flight")
 	}
+}
+
+func TestJobsWithinTheirTimeoutGetAdviceButNoWarning(t *testing.T) {
+	s := sparing(t, func(def *config.Queue) { def.Timeout = time.Hour })
+	s.publish(repeat(3, "p1.busy")...)
+	s.next(3)
+	s.publish("p1.quiet")
+	s.fill()
+	s.reportFor(stuckAfter, 3)
+	expect.Equal(t, "the warning", s.q.Pulse(s.now).Suggestion, "")
+	expect.Equal(t, "the advice in the queue's own view", s.q.Numbers(s.now, 0).Suggestion, `queue q: slow jobs of tenant "busy" hold 3 of the 3 busy slots `+
+		"while other tenants wait. Turns cannot free a slot: set fair_share: {slow_start: true}, or limit the tenant with a plan's in_flight")
 }
 
 func TestTheStatusSaysWhyNoSlotIsKept(t *testing.T) {

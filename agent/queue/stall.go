@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/agent/internal/core/holds"
+	"github.com/fairlead/fairlead/agent/internal/core/jobs"
 	"github.com/fairlead/fairlead/agent/journal"
 )
 
@@ -58,9 +59,11 @@ func (q *Queue) isStalled() bool {
 type Stall struct {
 	// Waiting is true if jobs have needed nothing but a slot for all that time.
 	Waiting bool `json:"waiting,omitempty"`
-	// Holders says which tenants hold the slots, and what frees them. It is "" if no job runs.
+	// Holders says which tenants hold the slots, and what to do if their jobs hang. It is "" if no job runs.
 	Holders string `json:"holders,omitempty"`
-	// Warning is set if other tenants wait for those slots.
+	// WithinTimeout is true if each of those jobs has a timeout that has not passed. The operator expects such jobs.
+	WithinTimeout bool `json:"within_timeout,omitempty"`
+	// Warning is set if other tenants wait for those slots, unless WithinTimeout is true.
 	Warning string `json:"warning,omitempty"`
 }
 
@@ -69,9 +72,10 @@ func (q *Queue) describeStall() (s Stall) {
 	if !q.isInactive() {
 		return s
 	}
-	running := map[string]int{}
+	running, withinTimeout := map[string]int{}, true
 	for j := range q.inFlight() {
 		running[q.keyOf(shareOfJob(j), j.Subject)]++
+		withinTimeout = withinTimeout && q.isWithinTimeout(j)
 	}
 	if s.Waiting = q.isStalled(); len(running) == 0 {
 		return s
@@ -79,13 +83,25 @@ func (q *Queue) describeStall() (s Stall) {
 	keys := slices.SortedFunc(maps.Keys(running), func(a, b string) int { return cmp.Or(running[b]-running[a], cmp.Compare(a, b)) })
 	var parts []string
 	for _, key := range keys[:min(len(keys), namedHolders)] {
-		parts = append(parts, fmt.Sprintf("tenant %q holds %d", key, running[key]))
+		holder := fmt.Sprintf("tenant %q holds", key)
+		if key == "" {
+			holder = "jobs without a tenant hold"
+		}
+		parts = append(parts, fmt.Sprint(holder, " ", running[key]))
 	}
-	s.Holders = fmt.Sprintf("Of its %d busy slots, %s. To free them, %s", q.jobs.InFlight(), strings.Join(parts, ", "), q.slotRemedies(keys[0]))
-	if s.Waiting && q.othersWait(keys[0]) {
+	s.Holders = fmt.Sprintf("Of its %d busy slots, %s. If these jobs hang, restart their workers%s",
+		q.jobs.InFlight(), strings.Join(parts, ", "), q.slotRemedies(". For later jobs, ", keys[0]))
+	s.WithinTimeout = withinTimeout
+	if s.Waiting && !withinTimeout && q.othersWait(keys[0]) {
 		s.Warning = fmt.Sprintf("queue %s: no job has started or ended for five minutes, while other tenants wait. %s", q.def.Name, s.Holders)
 	}
 	return s
+}
+
+// isWithinTimeout reports whether the running job j has a timeout that has not passed. For a job that started without one,
+// the queue's present setting counts.
+func (q *Queue) isWithinTimeout(j *jobs.Job) bool {
+	return q.at.Sub(j.Since) < cmp.Or(q.state.Out[j.Seq].Terms.Timeout, q.def.Timeout)
 }
 
 // othersWait reports whether a tenant other than the given one has a job that needs nothing but a slot.

@@ -14,8 +14,9 @@ import (
 )
 
 // suggestion returns a status message about a setting that would share the workers more fairly, or "". The warning
-// about a stall takes its place. Call recount first.
-func (q *Queue) suggestion() string {
+// about a stall takes its place. forCheck is true if the message will fail a health check, which jobs within their timeout
+// must not do. Call recount first.
+func (q *Queue) suggestion(forCheck bool) string {
 	if q.isStalled() {
 		if warning := q.describeStall().Warning; warning != "" {
 			return warning
@@ -32,24 +33,30 @@ func (q *Queue) suggestion() string {
 		return fmt.Sprintf("queue %s: fair_share.spare_slots has no effect%s, because the number of slots is unknown. "+
 			"Either an agent runs an older version, or a worker pulls without a session and the header Fairlead-Slots", q.def.Name, also)
 	}
-	return cmp.Or(q.suggestSharingByTime(), q.suggestFreeingSlots())
+	return cmp.Or(q.suggestSharingByTime(), q.suggestFreeingSlots(forCheck))
 }
 
-// slotRemedies says what helps against the slow jobs of the tenant with the given key.
-func (q *Queue) slotRemedies(key string) string { return spare.Remedies(&q.def, q.PlanOf(key)) }
+// slotRemedies says what helps against the slow jobs of the tenant with the given key, after the given lead-in. It returns ""
+// if everything is set already.
+func (q *Queue) slotRemedies(leadIn, key string) string {
+	if remedies := spare.Remedies(&q.def, q.PlanOf(key)); remedies != "" {
+		return leadIn + remedies
+	}
+	return ""
+}
 
 // A tenant holds the slots if three quarters of the running jobs are its own, and have run for stuckAfter.
 const stuckAfter = 3 * time.Second
 
 // suggestFreeingSlots returns a status message if one tenant's slow jobs hold the slots, while another tenant has none
 // and has been waiting. Otherwise it returns "".
-func (q *Queue) suggestFreeingSlots() string {
+func (q *Queue) suggestFreeingSlots(forCheck bool) string {
 	if q.totals.byAge.Len() == 0 || q.queueHolds(0)&^holds.CountingSlots != 0 {
 		return ""
 	}
 	running, slow := q.jobs.InFlight(), map[*tenant]int{}
 	for j := range q.inFlight() {
-		if q.at.Sub(j.Since) < stuckAfter {
+		if q.at.Sub(j.Since) < stuckAfter || forCheck && q.isWithinTimeout(j) {
 			continue
 		}
 		t := shareOfJob(j).tenant
@@ -59,8 +66,8 @@ func (q *Queue) suggestFreeingSlots() string {
 		if !slices.ContainsFunc(q.totals.byAge.top(busiestKeys), func(other *tenant) bool { return q.isShutOut(other, t) }) {
 			return ""
 		}
-		return fmt.Sprintf("queue %s: slow jobs of tenant %q hold %d of the %d busy slots while other tenants wait. Turns cannot free a slot: %s",
-			q.def.Name, t.key, t.inFlight(), running, q.slotRemedies(t.key))
+		return fmt.Sprintf("queue %s: slow jobs of tenant %q hold %d of the %d busy slots while other tenants wait. Turns cannot free a slot%s",
+			q.def.Name, t.key, t.inFlight(), running, q.slotRemedies(": ", t.key))
 	}
 	return ""
 }
@@ -109,8 +116,8 @@ func (q *Queue) suggestSharingByTime() string {
 		longer := slow.RecentSeconds*(u.RecentStarts-u.RecentSnoozed) > slowFactor*u.RecentSeconds*(slow.RecentStarts-slow.RecentSnoozed)
 		if longer && slow.RecentSeconds/q.configuredWeightOrOne(q.tenants[slow.key]) > slowFactor*u.RecentSeconds/q.configuredWeightOrOne(t) {
 			return fmt.Sprintf("queue %s: tenant %q holds %.0f %% of the worker time while others wait. The queue shares by number of jobs, and ignores how long jobs take. "+
-				"To share worker time instead, set fair_share: {by: time}. If its jobs hang, %s",
-				q.def.Name, slow.key, 100*slow.RecentSeconds/q.usage.queue.read(q.at).RecentSeconds, q.slotRemedies(slow.key))
+				"To share worker time instead, set fair_share: {by: time}%s",
+				q.def.Name, slow.key, 100*slow.RecentSeconds/q.usage.queue.read(q.at).RecentSeconds, q.slotRemedies(". If its jobs hang, ", slow.key))
 		}
 	}
 	return ""

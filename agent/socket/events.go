@@ -49,7 +49,7 @@ func (x *exchange) handleEmit() (any, error) {
 		if limit == x.queue.Limits.MaxPayload {
 			return payloadTooLarge(x.queue, limit)
 		}
-		return newError(api.CodePayloadTooLarge, "an event is limited to %d bytes: store the data elsewhere and emit a reference to it, or raise max_payload of the NATS server", limit)
+		return newError(api.CodePayloadTooLarge, "an event is limited to %d bytes: store the data elsewhere and emit a reference to it, or raise max_payload of the NATS server, and restart the agent", limit)
 	})
 	if err != nil {
 		return nil, err

@@ -26,8 +26,11 @@ func (x *exchange) payloadLimit() int64 {
 
 func payloadTooLarge(q *config.Queue, limit int64) *api.Error {
 	setting := "limits.max_payload"
-	if limit != q.Limits.MaxPayload {
-		setting = "max_payload of the NATS server (if the server is embedded, raise the queue's limits.max_payload)"
+	switch { // the agent learns the server's limit when it connects, and sets that of an embedded one when it starts
+	case limit < q.Limits.MaxPayload:
+		setting = "max_payload of the NATS server, and restart the agent. If the server is embedded, only the restart is missing"
+	case limit != q.Limits.MaxPayload:
+		setting = "max_payload of the NATS server (if the server is embedded, raise the queue's limits.max_payload), and restart the agent"
 	}
 	return newError(api.CodePayloadTooLarge, "a job of queue %s is limited to %d bytes: store the data elsewhere and publish a reference to it, or raise %s", q.Name, limit, setting)
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/integration/internal/harness"
@@ -45,4 +46,18 @@ capsules: [{name: main, queues: [jobs], concurrency: 4}]
 	a.Reload("name: jobs", "name: other", "was not reloaded")
 	a.Publish("jobs", "still served")
 	app.Take(1, 1)
+}
+
+func TestTheRefusalOfALargeJobAsksForARestartAfterTheLimitIsRaised(t *testing.T) {
+	harness.Virtually(t, func(t *testing.T) {
+		settings := harness.Settings{YAML: "queues: [{name: q, limits: {max_payload: 1MiB}}]\n", Dir: harness.TempDir(t)}
+		a, large := harness.StartAgent(t, settings), strings.Repeat("x", 9<<20)
+		a.Reload("1MiB", "10MiB", "reloaded")
+		time.Sleep(5 * time.Second) // the new definition comes into force
+		_, refused := a.TryPublish("q", large)
+		harness.WantMentions(t, "the refusal", refused.Message, "restart the agent", "only the restart is missing")
+		a.Stop()
+		settings.YAML = strings.Replace(settings.YAML, "1MiB", "10MiB", 1)
+		harness.StartAgent(t, settings).Publish("q", large)
+	})
 }

@@ -203,6 +203,10 @@ func TestEveryStop(t *testing.T) {
 							time.Sleep(31 * time.Second) // ack_wait
 						}
 						harness.Equal(t, "the waiting jobs", s.a.Queue("limited").Waiting, 2)
+						if stop.stays && !staysAtStart { // the locked job stays even without a session
+							harness.Equal(t, "the running locked jobs", s.a.Queue("locked").InFlight, 1)
+							time.Sleep(5*time.Minute + time.Second)
+						}
 						s.wantNext("first", 2)
 					}
 				})

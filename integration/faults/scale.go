@@ -44,6 +44,7 @@ var scaleRows = []row{
 	{name: "lookups", fault: "a lookup with an estimate among 100,000 tenants", promises: "as fast as among 10,000", tests: []string{"TestALookupCostsTheSameWithMoreTenants"}},
 	{name: "scrapes", fault: "30 agents scraped, 100,000 tenants", promises: "no listing, same leader", tests: []string{"TestScrapedAgentsShareOneCount"}},
 	{name: "evictions", fault: "64 evictions among 100,000 tenants, simulated", promises: "no scan of the tenants", tests: []string{"TestEvictionDoesNotDependOnTheNumberOfTenants"}, pkg: "./agent/internal/core/backlog"},
+	{name: "restart", fault: "10,000 running jobs, or 1,000 of 1 MB, through each stop and a kill, embedded and on a cluster", promises: "a new start within 3 s; 256 MiB; no job runs twice", tests: []string{"TestARestartUnderLoad"}},
 	{name: "paused", fault: "640,000 jobs of 1 KB behind a paused one", promises: "status answers; at most 80,000 stored", tests: []string{"TestAFloodBehindAPausedJobIsCleaned"}},
 	{name: "hung", fault: "a million jobs of 2 KB behind a hung one of the same tenant, at 2 ms round trip", promises: "status answers; at most 1 GiB stored", tests: []string{"TestAFloodBehindItsOwnTenantsJobStaysWithinTheBound"}},
 }

@@ -7,7 +7,7 @@ import (
 )
 
 // Remedies tells an operator what helps against a tenant whose slow jobs hold the slots. It names only the settings that
-// are off. plan is the name of that tenant's plan.
+// are off, and returns "" if there is none. plan is the name of that tenant's plan.
 func Remedies(def *config.Queue, plan string) string {
 	var settings, steps []string
 	switch {
@@ -28,9 +28,5 @@ func Remedies(def *config.Queue, plan string) string {
 	if def.Plans[plan].InFlight == 0 && def.ConcurrencyPerKey == 0 && !def.OrderedKeys && !def.SingleActiveConsumer {
 		steps = append(steps, "limit the tenant with a plan's in_flight")
 	}
-	const restart = "restart the workers, and kill any that does not stop. Their jobs return to the queue, unless they have no attempt left"
-	if len(steps) == 0 {
-		return restart
-	}
-	return strings.Join(steps, ", or ") + ". No setting ends a job that is running, so then " + restart
+	return strings.Join(steps, ", or ")
 }

@@ -1,7 +1,6 @@
 package spare
 
 import (
-	"strings"
 	"testing"
 	"time"
 
@@ -12,14 +11,17 @@ func TestRemediesNameOnlyWhatWouldChangeSomething(t *testing.T) {
 	both := config.FairShare{Enabled: true, SpareSlots: true, SlowStart: true}
 	plans := map[string]config.Plan{"capped": {InFlight: 2}}
 	for want, def := range map[string]config.Queue{
-		"set fair_share: {spare_slots: true, slow_start: true} or a timeout, or limit the tenant": {},
-		"set a timeout. ":  {FairShare: both, Plans: plans},
-		"limit the tenant": {FairShare: both, Timeout: time.Minute},
-		"restart the":      {FairShare: both, Timeout: time.Minute, Plans: plans},
-		"restart":          {SingleActiveConsumer: true, Timeout: time.Minute},
+		"set fair_share: {spare_slots: true, slow_start: true} or a timeout, or limit the tenant with a plan's in_flight": {},
+		"set a timeout": {FairShare: both, Plans: plans},
+		"limit the tenant with a plan's in_flight": {FairShare: both, Timeout: time.Minute},
 	} {
-		if got := Remedies(&def, "capped"); !strings.HasPrefix(got, want) || !strings.Contains(got, "restart the workers") {
-			t.Errorf("got %q, want %q first, and a restart", got, want)
+		if got := Remedies(&def, "capped"); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+	for _, def := range []config.Queue{{FairShare: both, Timeout: time.Minute, Plans: plans}, {SingleActiveConsumer: true, Timeout: time.Minute}} {
+		if got := Remedies(&def, "capped"); got != "" {
+			t.Errorf("got %q, although everything is set", got)
 		}
 	}
 }

@@ -48,7 +48,7 @@ func refusedWriteError(r *wire.RefusedError) error {
 }
 
 func tooLargeForServer(err error) error {
-	return &api.Error{Code: api.CodePayloadTooLarge, Message: err.Error() + ": send a smaller payload, or raise max_payload of the NATS server"}
+	return &api.Error{Code: api.CodePayloadTooLarge, Message: err.Error() + ": send a smaller payload, or raise max_payload of the NATS server, and restart the agent"}
 }
 
 // outcomeUnknown returns the API error for a write that may or may not have been stored. The message gives the cause,

@@ -32,7 +32,7 @@ func Publish(queue string, err error) error {
 	case isFull:
 		return &api.Error{Code: api.CodeQueueFull, Reason: full.Reason, Message: fullMessage(queue, full.Reason)}
 	case errors.Is(err, wire.ErrTooLarge):
-		return &api.Error{Code: api.CodePayloadTooLarge, Message: err.Error() + ": send a smaller payload, or raise max_payload of the NATS server. If the server is embedded, raise the queue's limits.max_payload instead"}
+		return &api.Error{Code: api.CodePayloadTooLarge, Message: err.Error() + ": send a smaller payload, or raise max_payload of the NATS server, and restart the agent. If the server is embedded, raise the queue's limits.max_payload instead"}
 	case errors.Is(err, wire.ErrOutcomeUnknown):
 		return outcomeUnknown(err, `the job may have been stored. You can safely publish the job again if it has a Fairlead-Id and its Fairlead-Dedup is not "none"`)
 	case errors.Is(err, delays.ErrUnsupported):
