@@ -1,5 +1,8 @@
 // Package servicetest gives the tests of a service a node on a real NATS server, in virtual time. It opens no socket, and
 // starts none of a leader's background duties, so a test runs only the service that it creates.
+//
+// A test that needs only the exported names of its service belongs in this folder. Beside its service, it would link another large
+// binary, and recompile the packages in between.
 package servicetest
 
 import (

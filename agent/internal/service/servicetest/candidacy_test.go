@@ -1,4 +1,4 @@
-package candidacy_test
+package servicetest_test
 
 import (
 	"testing"

@@ -1,4 +1,4 @@
-package finder_test
+package servicetest_test
 
 import (
 	"strconv"

@@ -1,4 +1,4 @@
-package repair_test
+package servicetest_test
 
 import (
 	"context"
