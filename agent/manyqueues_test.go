@@ -52,7 +52,7 @@ func (h *distantHost) checkLoad(t *testing.T) {
 // timeStart starts and stops an agent. It returns the round trips until all queues were set up.
 func timeStart(t *testing.T, host *distantHost, cfg *config.Config, noSetup bool) float64 {
 	t.Helper()
-	first := host.Server().GlobalAccount().JetStreamUsage().Streams == 0
+	first := bubble.ServerOf(host.NATS).GlobalAccount().JetStreamUsage().Streams == 0
 	a := New(cfg, Options{InProcess: host, NoSetup: noSetup})
 	began := time.Now()
 	if err := a.Start(t.Context()); err != nil {
@@ -169,12 +169,12 @@ func TestSizesAndErrorsFollowTheOrderOfTheConfiguration(t *testing.T) {
 		bubble.Run(t, name, func(t *testing.T) {
 			cfg := manyQueues(t, 8, test.settings)
 			outcome := func(setUp func(*broker.Client) error) (sizes map[string]int64, failure string) {
-				server := bubble.StartNATS(t, func(o *natsserver.Options) {
+				server := bubble.StartNATSWith(t, func(o *natsserver.Options) {
 					o.JetStreamMaxStore, o.JetStreamMaxMemory = 1<<30, 1<<30
 					permissions := &natsserver.Permissions{Publish: &natsserver.SubjectPermission{Deny: test.denied}}
 					o.Users, o.NoAuthUser = []*natsserver.User{{Username: "setup", Permissions: permissions}}, "setup"
 				})
-				if err := server.Server().GlobalAccount().UpdateJetStreamLimits(map[string]natsserver.JetStreamAccountLimits{"": test.account}); err != nil {
+				if err := bubble.ServerOf(server).GlobalAccount().UpdateJetStreamLimits(map[string]natsserver.JetStreamAccountLimits{"": test.account}); err != nil {
 					t.Fatal(err)
 				}
 				c := connectTo(t, distant(server), cfg)

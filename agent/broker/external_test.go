@@ -19,7 +19,7 @@ type externalServer struct {
 
 func newExternalServer(t testing.TB, change ...func(*server.Options)) *externalServer {
 	t.Helper()
-	return &externalServer{NATS: bubble.StartNATS(t, change...), t: t}
+	return &externalServer{NATS: bubble.StartNATSWith(t, change...), t: t}
 }
 
 func (s *externalServer) start() { s.Start() }

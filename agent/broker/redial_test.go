@@ -19,9 +19,9 @@ func TestReconnectsAfterAnUnknownServerError(t *testing.T) {
 		r.publish(0, "a", "before")
 		r.finish()
 		first := r.wire.NC.Current()
-		lowered := s.Options
+		lowered := *bubble.OptionsOf(s.NATS)
 		lowered.MaxPayload = 256 << 10
-		if err := s.Server().ReloadOptions(&lowered); err != nil {
+		if err := bubble.ServerOf(s.NATS).ReloadOptions(&lowered); err != nil {
 			t.Fatal(err)
 		}
 		until(t, "the new limit is known", func() bool {
@@ -64,7 +64,7 @@ func TestRotatedSecretsAreReread(t *testing.T) {
 			c := connect(t, o)
 			s.clients = append(s.clients, c)
 			s.stop()
-			rotate(&s.Options, "new")
+			rotate(bubble.OptionsOf(s.NATS), "new")
 			s.start()
 			until(t, "the agent has signed in again", c.Connected)
 		}

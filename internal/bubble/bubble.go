@@ -16,7 +16,7 @@ const longestPoll = 100 * time.Millisecond
 // spend a quarter of its time on garbage collection.
 const gcPercent = 400
 
-// Epoch is the virtual time at which every test begins, a Monday. The default start of a bubble, in 2000, would give
+// Epoch is the virtual time at which [Test] begins, a Monday. The default start of a bubble, in 2000, would give
 // shorter timestamps and stream sequences than users see.
 var Epoch = time.Date(2029, time.January, 1, 0, 0, 0, 0, time.UTC)
 
@@ -29,6 +29,12 @@ func Active() bool { return active.Load() }
 // Test runs f in virtual time. It panics if t or one of its parents is parallel.
 func Test(t *testing.T, f func(t *testing.T)) {
 	t.Helper()
+	TestFrom(t, Epoch, f)
+}
+
+// TestFrom is like [Test], but the virtual time begins at start, which must be after the year 2000.
+func TestFrom(t *testing.T, start time.Time, f func(t *testing.T)) {
+	t.Helper()
 	t.Setenv("FAIRLEAD_TEST_BUBBLE", t.Name()) // only for its side effect: the testing package refuses this in a parallel test
 	active.Store(true)
 	defer active.Store(false)
@@ -38,7 +44,7 @@ func Test(t *testing.T, f func(t *testing.T)) {
 	synctest.Test(t, func(t *testing.T) {
 		// The clock stops when the test returns. This cleanup runs last, and lets goroutines reach their timeouts first.
 		t.Cleanup(func() { time.Sleep(time.Minute) })
-		time.Sleep(time.Until(Epoch))
+		time.Sleep(time.Until(start))
 		f(t)
 	})
 }

@@ -16,32 +16,48 @@ import (
 
 // NATS is an in-process JetStream server for tests, which listens on no port. It keeps its store across a restart, and
 // also works outside a bubble. Only the test's goroutine may stop or start it.
+//
+// Neither its fields nor its methods name a type of the server. Otherwise each package that uses it would compile the server's
+// generic types again. [OptionsOf] and [ServerOf] return them to the few tests that need them.
 type NATS struct {
-	// Options are used by the next Start.
-	Options server.Options
-
 	t       testing.TB
-	current atomic.Pointer[server.Server]
+	options any                           // *server.Options
+	current atomic.Value                  // *server.Server; nil while it is stopped
 	thawed  atomic.Pointer[chan struct{}] // closed by Thaw; nil unless frozen
 }
 
-// StartNATS starts a server, and stops it when the test ends. Each function in change can modify the server's options
-// before the start.
-func StartNATS(t testing.TB, change ...func(*server.Options)) *NATS {
+// StartNATS starts a server, and stops it when the test ends.
+func StartNATS(t testing.TB) *NATS {
 	t.Helper()
-	n := &NATS{t: t, Options: server.Options{DontListen: true, JetStream: true, StoreDir: t.TempDir(), NoSigs: true, NoLog: true}}
+	return StartNATSWith(t)
+}
+
+// StartNATSWith is like [StartNATS]. Each function in change can modify the server's options before the start.
+func StartNATSWith(t testing.TB, change ...func(*server.Options)) *NATS {
+	t.Helper()
+	options := &server.Options{DontListen: true, JetStream: true, StoreDir: t.TempDir(), NoSigs: true, NoLog: true}
 	for _, f := range change {
-		f(&n.Options)
+		f(options)
 	}
+	n := &NATS{t: t, options: options}
 	n.Start()
 	t.Cleanup(n.Stop)
 	return n
 }
 
+// OptionsOf returns the options that the next Start uses. The caller may change them.
+func OptionsOf(n *NATS) *server.Options { return n.options.(*server.Options) }
+
+// ServerOf returns the running server, or nil while it is stopped.
+func ServerOf(n *NATS) *server.Server {
+	s, _ := n.current.Load().(*server.Server)
+	return s
+}
+
 // Start starts the server after Stop, and returns when it accepts connections.
 func (n *NATS) Start() {
 	n.t.Helper()
-	s, err := server.NewServer(n.Options.Clone())
+	s, err := server.NewServer(OptionsOf(n).Clone())
 	if err != nil {
 		n.t.Fatal(err)
 	}
@@ -55,7 +71,7 @@ func (n *NATS) Start() {
 // Stop shuts the server down and waits for it. It can be called twice.
 func (n *NATS) Stop() {
 	n.Thaw()
-	if s := n.current.Swap(nil); s != nil {
+	if s, _ := n.current.Swap((*server.Server)(nil)).(*server.Server); s != nil {
 		s.Shutdown()
 		s.WaitForShutdown()
 	}
@@ -75,12 +91,9 @@ func (n *NATS) Thaw() {
 	}
 }
 
-// Server returns the running server, or nil while it is stopped.
-func (n *NATS) Server() *server.Server { return n.current.Load() }
-
 // InProcessConn implements nats.InProcessConnProvider. The connection is refused while the server is stopped or frozen.
 func (n *NATS) InProcessConn() (net.Conn, error) {
-	s := n.current.Load()
+	s := ServerOf(n)
 	if s == nil || n.thawed.Load() != nil {
 		return nil, memnet.ErrRefused
 	}

@@ -222,7 +222,7 @@ func TestBucketThatLostItsLastWrites(t *testing.T) {
 		r.put("x", "1")
 		r.h.stop()
 		older := t.TempDir()
-		if err := os.CopyFS(older, os.DirFS(r.h.s.Options.StoreDir)); err != nil {
+		if err := os.CopyFS(older, os.DirFS(bubble.OptionsOf(r.h.s).StoreDir)); err != nil {
 			t.Fatal(err)
 		}
 		r.h.start()
@@ -233,7 +233,7 @@ func TestBucketThatLostItsLastWrites(t *testing.T) {
 		r.put("lost", "2")
 		waitUntil(t, "the other agent has seen it", func() bool { return other.get("lost") == "2" })
 		r.h.stop()
-		r.h.s.Options.StoreDir = older
+		bubble.OptionsOf(r.h.s).StoreDir = older
 		r.h.start()
 		r.reconnected()
 		waitUntil(t, "the mirrors show what is left", func() bool { return r.get("x")+r.get("lost")+other.get("x")+other.get("lost") == "1-1-" })

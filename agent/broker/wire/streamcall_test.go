@@ -17,7 +17,7 @@ import (
 // electingCluster plays a cluster that drops all requests about streams for a while. Afterwards, only creating and updating find the stream.
 func electingCluster(t *testing.T, election time.Duration) *Wire {
 	t.Helper()
-	nc := bubble.StartNATS(t, func(o *server.Options) { o.JetStream = false }).Connect()
+	nc := bubble.StartNATSWith(t, func(o *server.Options) { o.JetStream = false }).Connect()
 	elected := time.Now().Add(election)
 	_, err := nc.Subscribe("$JS.API.STREAM.>", func(m *nats.Msg) {
 		switch {

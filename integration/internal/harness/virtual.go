@@ -9,6 +9,7 @@ import (
 	"os"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
 
@@ -30,12 +31,18 @@ var (
 // memory. Commands work if they only talk to an agent. Clusters are not available. The test t must not be parallel.
 func Virtually(t *testing.T, f func(t *testing.T)) {
 	t.Helper()
+	VirtuallyFrom(t, bubble.Epoch, f)
+}
+
+// VirtuallyFrom is like Virtually, but the virtual time begins at start.
+func VirtuallyFrom(t *testing.T, start time.Time, f func(t *testing.T)) {
+	t.Helper()
 	virtualCommands = startCommandRelay()
 	defer func() {
 		close(virtualCommands.commands)
 		virtualNetwork, virtualCommands = nil, nil
 	}()
-	bubble.Test(t, func(t *testing.T) {
+	bubble.TestFrom(t, start, func(t *testing.T) {
 		virtualNetwork = new(memnet.Network)
 		f(t)
 	})
@@ -174,10 +181,10 @@ func startVirtualAgent(t *testing.T, name, file string) *Process {
 func (s *NATSServer) launchVirtually() {
 	s.T.Helper()
 	if s.virtual == nil {
-		s.virtual = bubble.StartNATS(s.T, s.configureVirtually)
+		s.virtual = bubble.StartNATSWith(s.T, func(o *server.Options) { configureVirtually(s, o) })
 		virtualNetwork.Handle(fmt.Sprint("127.0.0.1:", s.Port), s.virtual.InProcessConn)
 	} else {
-		s.configureVirtually(&s.virtual.Options)
+		configureVirtually(s, bubble.OptionsOf(s.virtual))
 		s.virtual.Start()
 	}
 	exited := make(chan struct{})
@@ -199,8 +206,8 @@ func (s *NATSServer) launchVirtually() {
 	s.Process = p
 }
 
-// configureVirtually applies the server's folder and configuration file.
-func (s *NATSServer) configureVirtually(o *server.Options) {
+// configureVirtually applies the server's folder and configuration file. It is no method, for the reason that [bubble.NATS] gives.
+func configureVirtually(s *NATSServer, o *server.Options) {
 	s.T.Helper()
 	*o = server.Options{}
 	switch {
