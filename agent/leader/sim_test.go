@@ -377,9 +377,12 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
-// Everything that users are promised holds in all profiles.
+// Everything that users are promised holds in all profiles. The quick run has every fourth, unless it is asked for seeds.
 func TestProtocol(t *testing.T) {
-	for _, x := range weathers {
+	for i, x := range weathers {
+		if i%4 != 0 && *simSeeds == 1 && *simSeed < 0 {
+			continue
+		}
 		t.Run(x.name, func(t *testing.T) {
 			t.Parallel()
 			w := fair()

@@ -61,6 +61,7 @@ var fakeCases = []fakeCase{
 
 // Each client's conformance program works with the fake agent of its own language.
 func TestFakes(t *testing.T) {
+	longtest.WithTag(t)
 	t.Parallel()
 	for _, p := range programs {
 		if p.work != "work" {

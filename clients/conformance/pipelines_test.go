@@ -18,6 +18,7 @@ const (
 )
 
 func TestPipelines(t *testing.T) {
+	longtest.WithTag(t)
 	t.Parallel()
 	all := []testCase{
 		{name: "signals: outcomes", queue: withSteps + oneAttempt + smallBudget, run: signalOutcomes, pool: true},

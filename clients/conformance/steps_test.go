@@ -56,6 +56,7 @@ const (
 )
 
 func TestSteps(t *testing.T) {
+	longtest.WithTag(t)
 	t.Parallel()
 	all := []testCase{
 		{name: "steps: resume after a failure", queue: withSteps + twoAttempts, run: resumeAfterFailure, pool: true},

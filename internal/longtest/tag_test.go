@@ -19,7 +19,7 @@ func TestLongTestsNeedTheirTag(t *testing.T) {
 	} {
 		t.Setenv("LONG_TESTS", c.long)
 		t.Setenv("FAIRLEAD_SLOW", c.slow)
-		err := checkTag(&debug.BuildInfo{Settings: []debug.BuildSetting{{Key: "-tags", Value: c.tags}}})
+		err := checkTag([]debug.BuildSetting{{Key: "-tags", Value: c.tags}})
 		if (err != nil) != c.refused {
 			t.Errorf("%+v: got %v", c, err)
 		}
