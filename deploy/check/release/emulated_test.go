@@ -22,6 +22,7 @@ func TestOnAnEmulatedHost(t *testing.T) {
 	mustRun(t, "", "cp", releasedPackage(t, cache, release080, "0.8.0"), files+"/old.deb")
 	mustRun(t, "", "cp", releasedPackage(t, cache, release090, "0.9.0"), files+"/0.9.0.deb")
 	mustRun(t, "", "cp", releasedPackage(t, cache, release100, "1.0.0"), files+"/1.0.0.deb")
+	mustRun(t, "", "cp", releasedPackage(t, cache, release110, "1.1.0"), files+"/1.1.0.deb")
 	m := startMachine(t, cache)
 	mustRun(t, files, "tar", "-cf", m.dir+"/files.tar", ".")
 	m.do("unpack", m.dir+"/files.tar")
@@ -29,6 +30,7 @@ func TestOnAnEmulatedHost(t *testing.T) {
 	m.do("run", "sh -eux upgrade.sh deb")
 	m.do("run", "sh -eux upgrade_embedded.sh 0.9.0.deb")
 	m.do("run", "sh -eux upgrade_embedded.sh 1.0.0.deb")
+	m.do("run", "sh -eux upgrade_embedded.sh 1.1.0.deb")
 	m.do("run", "sh -eux page.sh")
 	m.do("run", "sh -eux faults.sh before_power_cut")
 	m.cutPower()
@@ -41,6 +43,7 @@ func TestOnAnEmulatedHost(t *testing.T) {
 const (
 	release090 = "a62ddd4f"
 	release100 = "bc7e47d0"
+	release110 = "af1dab0f"
 )
 
 // releasedPackage returns the Debian package that an earlier release builds. It keeps that release in the folder cache.
