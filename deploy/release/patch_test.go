@@ -1,3 +1,5 @@
+//go:build !unchanged_patch
+
 package main
 
 import (

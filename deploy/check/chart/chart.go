@@ -2,69 +2,63 @@
 package chart
 
 import (
-	"maps"
+	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
-
-	"helm.sh/helm/v4/pkg/chart/common"
-	commonutil "helm.sh/helm/v4/pkg/chart/common/util"
-	chart "helm.sh/helm/v4/pkg/chart/v2"
-	"helm.sh/helm/v4/pkg/chart/v2/loader"
-	"helm.sh/helm/v4/pkg/chart/v2/util"
-	"helm.sh/helm/v4/pkg/engine"
 )
 
 // root is the repository's, seen from a package beside this one.
 const root = "../../.."
 
-// Load reads the chart.
-func Load(t *testing.T) *chart.Chart {
-	t.Helper()
-	c, err := loader.Load(filepath.Join(root, "deploy/chart"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	return c
-}
+// Folder is the chart's folder.
+const Folder = root + "/deploy/chart"
 
-// Render returns the objects that a chart makes, in the order of its files. Each part of values is laid over the ones before. The release
-// is orders, in the namespace shop.
-func Render(t *testing.T, c *chart.Chart, values ...string) (objects []string) {
+// findHelm returns the path of Helm, which it installs at the first call.
+var findHelm = sync.OnceValues(func() (string, error) {
+	cmd := exec.Command(root+"/.ci/tool", "helm")
+	cmd.Stderr = os.Stderr
+	path, err := cmd.Output()
+	return strings.TrimSpace(string(path)), err
+})
+
+// Render returns the objects that the chart in a folder makes, in the order in which Helm installs them. Each part of values is laid
+// over the ones before. The release is orders, in the namespace shop.
+func Render(t *testing.T, folder string, values ...string) (objects []string) {
 	t.Helper()
-	return RenderAs(t, c, "orders", values...)
+	return RenderAs(t, folder, "orders", values...)
 }
 
 // RenderAs is Render for a release of another name.
-func RenderAs(t *testing.T, c *chart.Chart, release string, values ...string) (objects []string) {
+func RenderAs(t *testing.T, folder, release string, values ...string) (objects []string) {
 	t.Helper()
-	given := map[string]any{}
-	for _, v := range values {
-		more, err := loader.LoadValues(strings.NewReader(v))
-		if err != nil {
+	helm, err := findHelm()
+	if err != nil {
+		t.Fatalf("installing Helm: %v", err)
+	}
+	cmd := exec.CommandContext(t.Context(), helm, "template", release, folder, "--namespace", "shop", "--kube-version", "1.36.0")
+	dir := t.TempDir()
+	for i, text := range values {
+		file := filepath.Join(dir, fmt.Sprint(i, ".yaml"))
+		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		given = loader.MergeMaps(given, more)
+		cmd.Args = append(cmd.Args, "--values", file)
 	}
-	if err := util.ProcessDependencies(c, given); err != nil {
-		t.Fatal(err)
-	}
-	all, err := commonutil.ToRenderValues(c, given, common.ReleaseOptions{Name: release, Namespace: "shop", IsInstall: true}, common.DefaultCapabilities)
+	var complaints strings.Builder
+	cmd.Stderr = &complaints
+	out, err := cmd.Output()
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("helm template: %v\n%s", err, &complaints)
 	}
-	files, err := engine.Render(c, all)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, name := range slices.Sorted(maps.Keys(files)) {
-		for object := range strings.SplitSeq(files[name], "\n---\n") {
-			if strings.HasSuffix(name, ".yaml") && strings.TrimSpace(object) != "" {
-				objects = append(objects, object)
-			}
+	for object := range strings.SplitSeq("\n"+string(out), "\n---\n") {
+		if strings.TrimSpace(object) != "" {
+			objects = append(objects, object)
 		}
 	}
 	return objects

@@ -1,3 +1,5 @@
+//go:build !unchanged_chart
+
 package manifests
 
 import (

@@ -9,8 +9,8 @@ import (
 
 // Outside the checkout, the binary installs from a git URL and runs a job without a configuration file.
 func TestInstallFromAGitURL(t *testing.T) {
-	if os.Getenv("LONG_TESTS") == "" && os.Getenv("FAIRLEAD_SLOW") == "" {
-		t.Skip("compiles a fresh clone: set LONG_TESTS=1")
+	if os.Getenv("ALL_TESTS") == "" && os.Getenv("FAIRLEAD_SLOW") == "" {
+		t.Skip("compiles a fresh clone: set ALL_TESTS=1")
 	}
 	if _, err := os.Stat("/run/fairlead/agent.sock"); err == nil {
 		t.Skip("the commands would find the agent that is installed on this machine")

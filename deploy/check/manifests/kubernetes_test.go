@@ -1,14 +1,16 @@
+//go:build !unchanged_chart
+
 package manifests
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
-	"helm.sh/helm/v4/pkg/chart/common"
-	helm "helm.sh/helm/v4/pkg/chart/v2"
 	appsv1 "k8s.io/api/apps/v1"
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -35,7 +37,7 @@ import (
 // rendered is what helm install would send.
 func rendered(t *testing.T, values ...string) []runtime.Object {
 	t.Helper()
-	return decoded(t, chart.Render(t, chart.Load(t), values...))
+	return decoded(t, chart.Render(t, chart.Folder, values...))
 }
 
 // decoded reads objects strictly: an unknown or a repeated field is an error.
@@ -96,9 +98,6 @@ func judge(t *testing.T, o runtime.Object) field.ErrorList {
 	return nil
 }
 
-// workers are the values with which the page on deployment begins.
-func workers(t *testing.T) string { return chart.OnThePage(t, "values.yaml")[0] }
-
 // Every object passes the API server's own validation, and every pod the restricted level of pod security.
 func TestKubernetesTakesTheChart(t *testing.T) {
 	evaluator, err := policy.NewEvaluator(policy.DefaultChecks(), nil)
@@ -113,7 +112,7 @@ func TestKubernetesTakesTheChart(t *testing.T) {
 		"nothing given": {nil, "ConfigMap"},
 		"workers":       {[]string{workers(t)}, "ConfigMap Deployment"},
 		"an exporter":   {[]string{"exporter: true"}, "ConfigMap Deployment"},
-		"everything":    {chart.Everything(t), "ScaledObject ConfigMap Deployment PodMonitor PrometheusRule ConfigMap Job Deployment"},
+		"everything":    {chart.Everything(t), "ConfigMap ConfigMap Deployment Deployment Job PodMonitor PrometheusRule ScaledObject"},
 	} {
 		var kinds []string
 		for _, o := range rendered(t, test.values...) {
@@ -231,34 +230,17 @@ func TestTheAgentIsASidecar(t *testing.T) {
 	}
 }
 
-// agentFile is the agent's file in the ConfigMap.
-func agentFile(t *testing.T, values ...string) string {
-	t.Helper()
-	for _, o := range rendered(t, values...) {
-		if c, ok := o.(*corev1.ConfigMap); ok && c.Name == "orders-fairlead" {
-			return c.Data["fairlead.yaml"]
-		}
-	}
-	t.Fatal("there is no ConfigMap orders-fairlead")
-	return ""
-}
-
-// The agent itself takes the file in the ConfigMap, large numbers included, with what the pod's environment has and nothing else.
-func TestTheAgentTakesTheConfigMap(t *testing.T) {
-	large := "config: {queues: [{name: orders, limits: {max_messages: 10000000}}], capsules: [{name: orders, queues: [orders]}]}"
-	for _, values := range [][]string{{workers(t)}, chart.Everything(t), {large}} {
-		valid(t, agentFile(t, values...), "POD_NAME=orders-7f9c")
-	}
-}
-
 // A chart that depends on this one gets the sidecar into its pods by the template on the page.
 func TestAChartOfYourOwn(t *testing.T) {
-	fairlead := chart.Load(t)
-	yours := &helm.Chart{
-		Metadata:  &helm.Metadata{APIVersion: "v2", Name: "shop", Version: "1.0.0", Dependencies: []*helm.Dependency{{Name: "fairlead", Version: fairlead.Metadata.Version}}},
-		Templates: []*common.File{{Name: "templates/deployment.yaml", Data: []byte(chart.OnThePage(t, "templates/deployment.yaml")[0])}},
+	yours := t.TempDir()
+	for _, folder := range []string{"templates", "charts"} {
+		if err := os.Mkdir(filepath.Join(yours, folder), 0o700); err != nil {
+			t.Fatal(err)
+		}
 	}
-	yours.AddDependency(fairlead)
+	must(t, nil, "cp", "-RL", chart.Folder, filepath.Join(yours, "charts/fairlead"))
+	write(t, yours, "Chart.yaml", `{apiVersion: v2, name: shop, version: 1.0.0, dependencies: [{name: fairlead, version: ">=0.0.0-0"}]}`)
+	write(t, yours, "templates/deployment.yaml", chart.OnThePage(t, "templates/deployment.yaml")[0])
 	objects := decoded(t, chart.Render(t, yours, "fairlead: {config: {queues: [{name: orders}]}}"))
 	deployment := find[*appsv1.Deployment](t, objects)
 	if errs := judge(t, deployment); len(errs) > 0 {

@@ -2,7 +2,6 @@ package manifests
 
 import (
 	"fmt"
-	"log/slog"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -19,7 +18,6 @@ var fairlead, natsServer string
 func TestMain(m *testing.M) { os.Exit(run(m)) }
 
 func run(m *testing.M) int {
-	slog.SetLogLoggerLevel(slog.LevelWarn) // Helm tells of each link in the chart
 	dir, err := os.MkdirTemp("", "fl-check")
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)

@@ -1,3 +1,5 @@
+//go:build !unchanged_chart
+
 package manifests
 
 import (
@@ -75,7 +77,7 @@ func TestAnyReleaseNameWorks(t *testing.T) {
 	long, dotted := strings.Repeat("x", 52), strings.Repeat("a.", 25)
 	exporters := map[string]bool{}
 	for _, release := range []string{"123", "true", long[:40], long[:45], long + "a", long + "b", dotted + "a", "a" + dotted + "a"} {
-		objects := decoded(t, chart.RenderAs(t, chart.Load(t), release, allPods))
+		objects := decoded(t, chart.RenderAs(t, chart.Folder, release, allPods))
 		for _, o := range objects {
 			if errs := judge(t, o); len(errs) > 0 {
 				t.Errorf("%s: %v", release, errs)

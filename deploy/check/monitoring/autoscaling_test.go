@@ -18,7 +18,7 @@ func scalingQuery(t *testing.T, values ...string) string {
 			Triggers []struct{ Metadata struct{ Query string } }
 		}
 	}
-	for _, text := range chart.Render(t, chart.Load(t), append(chart.Everything(t), values...)...) {
+	for _, text := range chart.Render(t, chart.Folder, append(chart.Everything(t), values...)...) {
 		if strings.Contains(text, "kind: ScaledObject") {
 			if err := yaml.Unmarshal([]byte(text), &scaled); err != nil {
 				t.Fatal(err)

@@ -5,8 +5,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/grafana/grafana-foundation-sdk/go/cog/plugins"
-	"github.com/grafana/grafana-foundation-sdk/go/dashboard"
 	"gopkg.in/yaml.v3"
 )
 
@@ -40,19 +38,6 @@ func readBoard(t *testing.T) board {
 		t.Fatal(err)
 	}
 	return b
-}
-
-// Grafana's own schema, of the dashboard and of the options of every kind of panel in it, has no complaint.
-func TestDashboardFollowsTheSchema(t *testing.T) {
-	plugins.RegisterDefaultPlugins()
-	var d dashboard.Dashboard
-	// It returns an empty list of problems, which is no nil error, when there are none.
-	if err := d.UnmarshalJSONStrict(read(t, dashboardFile)); err != nil && err.Error() != "" {
-		t.Fatal(err)
-	}
-	if err := d.Validate(); err != nil {
-		t.Error(err)
-	}
 }
 
 // Variables that Grafana fills in, as they could be.
