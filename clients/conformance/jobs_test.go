@@ -122,6 +122,7 @@ func TestAnAgentThatCannotSnoozeAQueueSnoozesTheTenant(t *testing.T) {
 // released makes an agent run the binary of a release.
 func released(t *testing.T, release string) func(*agent) {
 	t.Helper()
+	longtest.WithBuildOf(t, release)
 	if err := exec.Command("git", "cat-file", "-e", release+"^{commit}").Run(); err != nil {
 		t.Skip("this checkout lacks commit", release)
 	}

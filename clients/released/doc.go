@@ -3,7 +3,7 @@
 // # Guarantees
 //
 //   - Every quick test of a release runs, but for those in corrections, each of which names the wrong result that it expected. Releases
-//     before 0.4.0 have no other tests. A Python or Node file that is identical in several releases runs once.
+//     before 0.4.0 have no other tests. A Python or Node file that is identical in several releases, or today, runs once.
 //   - The others run unchanged, but for repairs, which remove a race, lengthen a lease or complete a TypeScript literal, as in today's
 //     versions of those tests.
 //

@@ -19,7 +19,7 @@ import (
 	"github.com/fairlead/fairlead/internal/testbinary"
 )
 
-var releases = []string{"e89be54", "7565c45", "faf87287", "355ce08d", "85292a10", "9e4a1be9", "340faac2", "a62ddd4f", "bc7e47d0"}
+var releases = []string{"e89be54", "7565c45", "faf87287", "355ce08d", "85292a10", "9e4a1be9", "340faac2", "a62ddd4f", "bc7e47d0", "af1dab0f"}
 
 // These patterns match the test files in a release's tree.
 const (
@@ -88,7 +88,7 @@ func TestReleasedSuites(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	seen := map[string]bool{}
+	seen := todaysTestFiles(t, today)
 	for _, release := range longtest.Releases(releases) {
 		t.Run(release, func(t *testing.T) {
 			tree := checkOut(t, today, release)
@@ -282,7 +282,7 @@ func (s *suite) goTest(pkg string) {
 	for _, test := range s.excluded {
 		skip = append(skip, "^"+strings.ReplaceAll(regexp.QuoteMeta(test), "/", "$/^")+"$")
 	}
-	out, err := s.run(s.today, "go", "test", "-vet=off", "-count=1", "-overlay", file, "-skip", strings.Join(skip, "|"), "./"+pkg)
+	out, err := s.run(s.today, "go", "test", "-tags=long", "-vet=off", "-count=1", "-overlay", file, "-skip", strings.Join(skip, "|"), "./"+pkg)
 	if err != nil || strings.Contains(out, "no test") {
 		s.Errorf("%v\n%s", err, out)
 	}

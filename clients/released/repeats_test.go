@@ -9,9 +9,24 @@ import (
 	"testing"
 
 	"github.com/fairlead/fairlead/internal/expect"
+	"github.com/fairlead/fairlead/internal/longtest"
 )
 
-// removeRepeats deletes a release's Python or Node test files that are identical to those of an earlier release, and
+// todaysTestFiles returns the texts of today's Python and Node test files, which the clients' own packages run.
+func todaysTestFiles(t *testing.T, today string) map[string]bool {
+	t.Helper()
+	texts := map[string]bool{}
+	for _, file := range slices.Concat(longtest.Files(t, today+pythonFiles), longtest.Files(t, today+nodeFiles)) {
+		data, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		texts[string(data)] = true
+	}
+	return texts
+}
+
+// removeRepeats deletes a release's Python or Node test files whose texts are in seen, and
 // adds the others to seen. These files need nothing of their release, so a repeat would run the same code against the
 // same client. A file with a correction stays, because the suite checks that each correction applies.
 func removeRepeats(t *testing.T, pattern, release string, seen map[string]bool) {

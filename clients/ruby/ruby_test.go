@@ -106,6 +106,7 @@ func need(t *testing.T, gems string) {
 // releasedAgent returns the binary of an earlier commit.
 func releasedAgent(t *testing.T, commit string) string {
 	t.Helper()
+	longtest.WithBuildOf(t, commit)
 	tree, err := exec.CommandContext(t.Context(), "../../.ci/release-tree", commit).Output()
 	if err != nil {
 		unavailable(t, "it needs commit %s, built by .ci/release-tree: %v", commit, err)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/integration/internal/harness"
+	"github.com/fairlead/fairlead/internal/longtest"
 )
 
 // accountWith returns server settings that put all clients into an account with JetStream limits.
@@ -170,7 +171,7 @@ func TestAnAgentWithoutABucketConsumerDoesNotLead(t *testing.T) {
 
 // NATS_SERVER_2_11 is the path of such a server.
 func TestAServerWithoutSchedulesRefusesDelays(t *testing.T) {
-	harness.Slow(t)
+	longtest.BeforeRelease(t)
 	harness.Parallel(t)
 	server := &harness.NATSServer{T: t, Port: harness.FreePort(t), Dir: harness.TempDir(t), Binary: os.Getenv("NATS_SERVER_2_11")}
 	if server.Binary == "" {

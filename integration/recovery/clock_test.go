@@ -16,6 +16,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/integration/internal/harness"
+	"github.com/fairlead/fairlead/internal/longtest"
 )
 
 // A clock is the time of day of a process, which can be set. Its monotonic clock goes on, as it does on a machine whose time
@@ -148,7 +149,7 @@ var withClocks = sync.OnceValues(func() (bins [2]string, err error) {
 
 func clocks(t *testing.T) (agent, server string) {
 	t.Helper()
-	harness.Slow(t)
+	longtest.BeforeRelease(t) // the patch of package time recompiles every package
 	bins, err := withClocks()
 	if err != nil {
 		t.Fatal(err)

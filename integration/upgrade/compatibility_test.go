@@ -37,7 +37,7 @@ func operateWith(t *testing.T, binary string, a *harness.Agent, args ...string) 
 func TestStoresOfOtherReleasesOpenWhole(t *testing.T) {
 	harness.Slow(t)
 	harness.Parallel(t)
-	for _, commit := range append([]string{harness.BeforeJournal}, harness.JournalReleases...) {
+	for _, commit := range storeWriters {
 		t.Run("upgrade from "+commit, func(t *testing.T) {
 			harness.Parallel(t)
 			handOverStore(t, harness.ReleasedAgent(t, commit), harness.Fairlead)
@@ -54,6 +54,14 @@ func TestStoresOfOtherReleasesOpenWhole(t *testing.T) {
 // handOverStore leaves a job in every state with one binary, and expects another to find them all.
 func handOverStore(t *testing.T, writer, reader string) {
 	server := harness.StartNATS(t)
+	due := leaveJobsInEveryState(t, server, writer)
+	a := harness.StartAgent(t, harness.Settings{ID: "reader", NATS: server.URL, YAML: everyRelease, Binary: reader})
+	findJobsInEveryState(t, a, due, func(args ...string) { operateWith(t, reader, a, args...) })
+}
+
+// leaveJobsInEveryState returns the earliest time at which the job with a short backoff may run. The stores in testdata/stores
+// hold these jobs, so record them again after a change.
+func leaveJobsInEveryState(t *testing.T, server *harness.NATSServer, writer string) time.Time {
 	a := harness.StartAgent(t, harness.Settings{ID: "writer", NATS: server.URL, YAML: everyRelease, Binary: writer})
 	settleNext := func(s api.Settlement) {
 		harness.Equal(t, "settlement", a.SettleOne(a.App("main").Hold(1)[0], s), api.StatusOK)
@@ -74,8 +82,11 @@ func handOverStore(t *testing.T, writer, reader string) {
 	a.Publish("jobs", "delayed", api.HeaderDelay, "2s")
 	a.Publish("jobs", "delayed for an hour", api.HeaderDelay, "1h")
 	a.Stop()
+	return due
+}
 
-	a = harness.StartAgent(t, harness.Settings{ID: "reader", NATS: server.URL, YAML: everyRelease, Binary: reader})
+// findJobsInEveryState expects what leaveJobsInEveryState has left. operate runs a command of the agent's own release.
+func findJobsInEveryState(t *testing.T, a *harness.Agent, due time.Time, operate func(args ...string)) {
 	attempts := map[string]int{}
 	for range 3 {
 		d := a.App("main").Hold(1)[0]
@@ -94,7 +105,7 @@ func handOverStore(t *testing.T, writer, reader string) {
 	if len(dead.Dead) != 1 || dead.Dead[0].LastError != "no such account" {
 		t.Errorf("dead letters: %+v", dead.Dead)
 	}
-	operateWith(t, reader, a, "resume", "jobs", "--key", "globex")
+	operate("resume", "jobs", "--key", "globex")
 	harness.Equal(t, "after the resume", string(a.App("main").Hold(1)[0].Payload()), "paused")
 	harness.Eventually(t, "the two jobs for later are still there", harness.Timeout, func() bool {
 		q := a.Queue("jobs")

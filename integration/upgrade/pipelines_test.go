@@ -60,9 +60,8 @@ func TestSignalsAndPausedKindsSurviveAChangeOfRelease(t *testing.T) {
 	harness.Slow(t)
 	harness.Parallel(t)
 	for _, commit := range harness.JournalReleases[slices.Index(harness.JournalReleases, harness.WithSignals):] {
-		released := harness.ReleasedAgent(t, commit)
-		t.Run("upgrade from "+commit, func(t *testing.T) { handOverSignals(t, released, harness.Fairlead) })
-		t.Run("rollback to "+commit, func(t *testing.T) { handOverSignals(t, harness.Fairlead, released) })
+		t.Run("upgrade from "+commit, func(t *testing.T) { handOverSignals(t, harness.ReleasedAgent(t, commit), harness.Fairlead) })
+		t.Run("rollback to "+commit, func(t *testing.T) { handOverSignals(t, harness.Fairlead, harness.ReleasedAgent(t, commit)) })
 	}
 }
 

@@ -2,12 +2,13 @@
 //
 // # Guarantees
 //
-//   - With LONG_TESTS=1, which CI sets, or FAIRLEAD_SLOW=1, it skips nothing.
+//   - With LONG_TESTS=1, which CI sets, it skips only the tests that wait for a release. With ALL_TESTS=1 too, or with
+//     FAIRLEAD_SLOW=1, it skips nothing.
 //   - The files with the build tag "long" are not left out unnoticed: see [CheckTag].
 //
 // # Non-guarantees
 //
-//   - CI's run of the race detector sets neither variable, so of the long tests it covers only those that call [OrRace].
+//   - CI's run of the race detector sets none of these variables, so of the long tests it covers only those that call [OrRace].
 package longtest
 
 import (
@@ -30,7 +31,7 @@ func Only(t testing.TB) {
 // OrRace is like [Only], but also runs the test under the race detector.
 func OrRace(t testing.TB) {
 	t.Helper()
-	if info, ok := debug.ReadBuildInfo(); !ok || !slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
+	if !slices.Contains(buildSettings(), debug.BuildSetting{Key: "-race", Value: "true"}) {
 		Only(t)
 	}
 }

@@ -23,12 +23,18 @@ const (
 	WithFollowUps  = "340faac2"
 	WithSpareSlots = "a62ddd4f"
 	WithStepLogs   = "bc7e47d0"
+	WithAdoption   = "af1dab0f"
 )
+
+// WithLeftJobs is no release, but its stored data must keep working too. It introduced the formats in which a stopping agent
+// leaves its running jobs to the next one.
+const WithLeftJobs = "5840dc46"
 
 // JournalReleases lists the releases that can share a queue with the code under test. They are the commits in
 // .ci/releases.
 var JournalReleases = []string{
 	JournalV1, WithJobTable, WithErasures, WithEvents, WithSteps, WithSignals, WithFollowUps, WithSpareSlots, WithStepLogs,
+	WithAdoption,
 }
 
 // Rolled returns those of the given releases whose programs and rolling upgrades this run tests; see [longtest.Releases].
@@ -38,10 +44,10 @@ func Rolled(releases []string) []string {
 }
 
 // ReleaseTree returns a folder with the source of an earlier commit and its agent, named fairlead.
-// A checkout without that commit skips the test, except in CI. Building a release makes any test a long one.
+// A checkout without that commit skips the test, except in CI. Most commits also skip it until a release: see [longtest.WithBuildOf].
 func ReleaseTree(t *testing.T, commit string) string {
 	t.Helper()
-	Slow(t)
+	longtest.WithBuildOf(t, commit)
 	if err := exec.Command("git", "cat-file", "-e", commit+"^{commit}").Run(); err != nil {
 		SkipUnlessCI(t, "commit "+commit+" is not in this checkout")
 	}
