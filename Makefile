@@ -1,8 +1,9 @@
 # make help lists what there is.
 .DEFAULT_GOAL := help
-GOLANGCI := github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0
+# It fails if no test ran.
+GO_TEST := '$(CURDIR)/.ci/require-tests' go test
 
-.PHONY: help build released run demo docs test long releases short race fuzz mutants faults torture check lint bench bench-cloud peers rivals scale year sizing deploy cluster host release site ci clean
+.PHONY: help build released run demo docs test long releases stores short race fuzz mutants faults torture check lint bench bench-cloud peers rivals scale year sizing deploy cluster host release site ci everything clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## /{printf "  %-11s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -24,19 +25,22 @@ docs: ## generate the pages that are made of the code
 	go generate ./config ./cmd/internal/command
 
 test: ## the quick tests, the real binary included
-	go test ./...
+	$(GO_TEST) ./...
 
 long: ## the quick tests and the long ones, as in CI
-	LONG_TESTS=1 go test -tags long -timeout 30m ./...
+	LONG_TESTS=1 $(GO_TEST) -tags long -timeout 30m ./...
 
 releases: ## the programs and rolling upgrades of every release; CI runs those of the first and the last two
-	ALL_RELEASES=1 LONG_TESTS=1 go test -tags long -count=1 -timeout 45m ./integration/upgrade ./clients/released
+	ALL_TESTS=1 LONG_TESTS=1 $(GO_TEST) -tags long -count=1 -timeout 45m ./integration/upgrade ./clients/released
+
+stores: ## record a store of each release that has none in integration/upgrade/testdata/stores
+	ALL_TESTS=1 LONG_TESTS=1 $(GO_TEST) -tags long -count=1 -timeout 45m -run '^TestRecordedStores' ./integration/upgrade -record
 
 short: ## the quick tests outside integration/
-	go test -short $$(go list ./... | grep -v /integration)
+	$(GO_TEST) -short $$(go list ./... | grep -v /integration)
 
 race: ## the race detector
-	go test -race -short $$(go list ./... | grep -E '/(agent|client)(/|$$)')
+	$(GO_TEST) -race -short $$(go list ./... | grep -E '/(agent|client)(/|$$)')
 
 fuzz: ## every fuzz target for 30 seconds
 	./.ci/fuzz 30s
@@ -50,16 +54,16 @@ faults: ## every fault that is to be survived, with a table; takes long
 SEED ?= 1
 FAULTS ?= 8
 torture: ## random faults on a cluster, and every job accounted for: SEED=n FAULTS=n RELEASE=commit
-	LONG_TESTS=1 FAIRLEAD_SEED=$(SEED) FAIRLEAD_FAULTS=$(FAULTS) FAIRLEAD_RELEASE=$(RELEASE) go test -tags long -count=1 -timeout 30m -v -run '^TestTorture$$' ./integration/recovery
+	ALL_TESTS=1 LONG_TESTS=1 FAIRLEAD_SEED=$(SEED) FAIRLEAD_FAULTS=$(FAULTS) FAIRLEAD_RELEASE=$(RELEASE) $(GO_TEST) -tags long -count=1 -timeout 30m -v -run '^TestTorture$$' ./integration/recovery
 
 SEEDS ?= 200
 # A release runs only as a binary.
 TEST ?= $(if $(RELEASE),TestChecker,TestCheckerInVirtualTime)
 check: ## random operations, judged by the promises: SEED=first SEEDS=n RELEASE=commit TEST=TestChecker|TestCheckerOverADay
-	LONG_TESTS=1 FAIRLEAD_SEED=$(SEED) FAIRLEAD_SEEDS=$(SEEDS) FAIRLEAD_RELEASE=$(RELEASE) go test -tags long -count=1 -timeout 60m -v -parallel 8 -run '^$(TEST)$$' ./integration/recovery
+	ALL_TESTS=1 LONG_TESTS=1 FAIRLEAD_SEED=$(SEED) FAIRLEAD_SEEDS=$(SEEDS) FAIRLEAD_RELEASE=$(RELEASE) $(GO_TEST) -tags long -count=1 -timeout 60m -v -parallel 8 -run '^$(TEST)$$' ./integration/recovery
 
-lint: ## golangci-lint, built from source the first time
-	go run $(GOLANGCI) run --allow-parallel-runners ./...
+lint: ## golangci-lint, installed the first time
+	"$$(./.ci/tool golangci-lint)" run --allow-parallel-runners ./...
 
 FAIRLEAD := $(or $(FAIRLEAD_BINARY),go run ./cmd/agent)
 bench: ## throughput and latency, side by side: FAIRLEAD_BINARY=file
@@ -82,19 +86,19 @@ scale: ## costs under load, as a table: ROW=name SIZE=usual|tenth|both
 	@go run ./integration/faults --scale --only '$(ROW)' --size '$(SIZE)'
 
 year: ## a year with the file from init, at full size on the real binary; takes hours
-	FAIRLEAD_SLOW=1 go test -tags long -count=1 -timeout 6h -parallel 1 -v -run '^TestAYear' ./integration/scale
+	FAIRLEAD_SLOW=1 $(GO_TEST) -tags long -count=1 -timeout 6h -parallel 1 -v -run '^TestAYear' ./integration/scale
 
 sizing: ## memory and CPU by agents, queues, tenants and payload, as a table
 	@go run ./integration/faults --sizing --size '$(SIZE)'
 
 deploy: ## check what is in deploy/ with the parsers of those who read it
-	cd deploy/check && go test -count=1 ./...
+	cd deploy/check && $(GO_TEST) -count=1 ./...
 
 cluster: ## the chart against a real API server, and the alerts in a real Prometheus
 	./deploy/check/cluster/run
 
-host: ## the package in an emulated Debian: its page, a power cut, a full disk, and upgrades from 0.8.0, 0.9.0 and 1.0.0
-	cd deploy/check && FAIRLEAD_HOST='$(CURDIR)/bin/host' go test -count=1 -timeout 90m -v -run '^TestOnAnEmulatedHost$$' ./release
+host: ## the package in an emulated Debian: its page, a power cut, a full disk, and upgrades from 0.8.0, 0.9.0, 1.0.0 and 1.1.0
+	cd deploy/check && FAIRLEAD_HOST='$(CURDIR)/bin/host' $(GO_TEST) -count=1 -timeout 90m -v -run '^TestOnAnEmulatedHost$$' ./release
 
 release: ## everything that a release consists of, into dist/; CLIENT=go|python|node|ruby builds only its packages, for this machine; PLATFORM=linux/amd64|all
 	cd deploy/release && go run . -o ../../dist -only "$(PLATFORM)" -client "$(CLIENT)"
@@ -104,6 +108,9 @@ site: ## the documentation as a site that can be searched, into dist/site
 
 ci: ## what must hold before a change lands
 	./.ci/run
+
+everything: ## what must hold before a release: make ci, with every earlier release and the checks that compile for long
+	ALL_TESTS=1 ./.ci/run
 
 clean: ## remove what was built
 	rm -rf bin dist

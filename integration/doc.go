@@ -12,11 +12,14 @@
 //   - manual runs the documentation and the examples.
 //   - upgrade runs the current code together with earlier releases.
 //
-// go test ./integration/... builds the binary and the server once, and runs the quick tests. Two variables add more:
+// go test ./integration/... builds the binary and the server once, and runs the quick tests: those of manual, and the few in
+// behaviour/essentials_test.go. All other tests need -tags long. Three variables add more, and the first two fail without the tag:
 //
 //   - LONG_TESTS=1, which CI sets, adds the tests that call harness.Slow. They run in parallel, so harness.TimeLimit widens their time limits.
 //   - FAIRLEAD_SLOW=1, which make faults and make scale set, also adds those that call harness.BenchmarkOnly. Every test then runs at its
 //     full size and asserts the promised times, which needs a quiet machine, one suite at a time, and -parallel=1.
+//   - ALL_TESTS=1, which make everything sets, adds to LONG_TESTS=1 the tests that first compile a program for minutes, such as most
+//     earlier releases.
 //
 // # Harness
 //

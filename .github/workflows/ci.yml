@@ -63,7 +63,7 @@ jobs:
             ~/.cache/go-build
             ~/.cache/golangci-lint
             ~/go/pkg/mod
-          key: go-${{ matrix.stage }}-${{ steps.date.outputs.month }}-${{ steps.date.outputs.day }}-${{ hashFiles('**/go.sum', 'release.sum', '.ci/releases', '.ci/frameworks') }}
+          key: go-${{ matrix.stage }}-${{ steps.date.outputs.month }}-${{ steps.date.outputs.day }}-${{ hashFiles('**/go.sum', 'release.sum', '.ci/releases', '.ci/frameworks', '.ci/tool') }}
           restore-keys: go-${{ matrix.stage }}-${{ steps.date.outputs.month }}-
       # Go does not see the files that a test's child processes read, so an earlier pass proves nothing.
       - run: go clean -testcache

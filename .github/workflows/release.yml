@@ -21,13 +21,13 @@ jobs:
   ci:
     uses: ./.github/workflows/ci.yml
 
-  # CI runs the programs and rolling upgrades of only three releases.
-  compatibility:
+  # CI leaves out most earlier releases, and the checks that compile for long.
+  everything:
     runs-on: ubuntu-24.04
-    timeout-minutes: 60
+    timeout-minutes: 180
     container:
-      image: python:3.11-bookworm # as in ci.yml, because .ci/ruby installs packages of Debian 12 as root
-      options: --init
+      image: python:3.11-bookworm # ci.yml gives the reasons for this image and its options
+      options: --privileged --init --shm-size 1g
     steps:
       - uses: actions/checkout@v5
         with:
@@ -46,7 +46,7 @@ jobs:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
           generate-run-shell: false
-      - run: .ci/run releases
+      - run: make everything
         env:
           GOTOOLCHAIN: auto # a tool that .ci/run installs may need a newer Go
 
@@ -102,7 +102,7 @@ jobs:
       site: ${{ steps.site.outputs.name }}
 
   attach:
-    needs: [ci, compatibility, build]
+    needs: [ci, everything, build]
     if: github.ref_type == 'tag'
     runs-on: ubuntu-24.04
     timeout-minutes: 15
