@@ -34,7 +34,7 @@ type Queue struct {
 	StarvationGuard int `yaml:"starvation_guard" default:"0" range:"0 1000000"`
 	// Whether tenants share the queue by weight. Default: false, arrival order.
 	FairShare FairShare `yaml:"fair_share" default:"false"`
-	// Only one worker serves the queue. It runs one job at a time, in order.
+	// Only one worker serves the queue. It runs one job at a time, in order. Another takes over if it fails, stops or is full.
 	SingleActiveConsumer bool `yaml:"single_active_consumer" default:"false"`
 	// Limits on the queue's size, concurrency and rate. Default: none.
 	Limits Limits `yaml:"limits"`

@@ -1420,7 +1420,7 @@ components:
         lock_limit: {$ref: "#/components/schemas/LockLimit"}
         enqueued_at: {type: string, format: date-time}
         deadline: {type: string, format: date-time, description: when the lease ends}
-        fence: {type: integer, format: int64, description: "0, unless the queue has a single active consumer: then the number of its tenure"}
+        fence: {type: integer, format: int64, description: "0, unless the queue has a single active consumer: then a number that rises at each change of worker, and after each lost attempt"}
         content_type: {type: string}
         headers: {$ref: "#/components/schemas/Headers"}
         data: {type: string, description: the payload when it is valid UTF-8}

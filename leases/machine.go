@@ -12,6 +12,9 @@ type Config struct {
 	// TTL is how long other candidates wait for a renewal before they claim the lease. Candidates may have different
 	// TTLs, and all of them use the current holder's.
 	TTL time.Duration
+	// Reserved is how many numbers after its fence a holder may give out as fences too, without a write. The next holder's
+	// fence is above all of them.
+	Reserved uint64
 }
 
 // trustPeriod returns how long a holder may rely on an acknowledged write, counted from when the write was sent.
@@ -75,7 +78,7 @@ type view struct {
 	heldUntil    time.Time
 	longestTTL   time.Duration // the longest TTL seen, including this candidate's
 	claimJitter  time.Duration // a random delay that is added to this candidate's claim
-	highestFence uint64        // the highest fence ever seen
+	highestFence uint64        // the highest fence ever seen, including the reserved ones
 	// older is a record that reads have returned since olderSince, although a newer revision is known.
 	older      Seen
 	olderSince time.Time
@@ -217,12 +220,13 @@ func (m *Machine) readIfDue(now time.Time) {
 	}
 }
 
-// write adds this candidate's identity, its TTL and the send time to r. It then requests a compare-and-set of r against
+// write adds this candidate's identity, its settings and the send time to r. It then requests a compare-and-set of r against
 // the newest known revision.
 func (m *Machine) write(now time.Time, r Record) {
 	m.lastRequest++
 	m.writing = request{m.lastRequest, now}
 	r.Holder, r.Boot, r.TTL, r.Sent = m.cfg.ID, m.cfg.Boot, m.cfg.TTL, now.Sub(m.startedAt)
+	r.Reserved = m.cfg.Reserved
 	m.actions = append(m.actions, Action{Kind: Write, Request: m.lastRequest, Record: r, Expected: m.view.Revision})
 }
 

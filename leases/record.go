@@ -20,6 +20,9 @@ type Record struct {
 	Sent      time.Duration `json:"sent"`
 	TTL       time.Duration `json:"ttl"`                 // how long other candidates wait for a renewal
 	Successor string        `json:"successor,omitempty"` // in a release, the candidate that should claim first; "" is any
+	// Reserved is how many numbers after Fence also belong to the holder; see Config.Reserved. The stored fence is the last of
+	// them, so that the next claim is higher even if an older version makes it.
+	Reserved uint64 `json:"reserved,omitempty"`
 }
 
 // Seen is a lease record together with its revision in the bucket. If the record was deleted, Revision is that of the
@@ -36,6 +39,7 @@ func (r Record) absent() bool { return r == Record{} }
 func (r Record) held() bool { return !r.absent() && !r.Released }
 
 func (r Record) encode() []byte {
+	r.Fence += r.Reserved
 	b, _ := json.Marshal(r) // cannot fail: the record has only plain values
 	return b
 }
@@ -46,8 +50,9 @@ func decode(value []byte) (r Record) {
 	if len(value) == 0 {
 		return Record{}
 	}
-	if err := json.Unmarshal(value, &r); err != nil || r.Boot == "" || r.TTL <= 0 || r.TTL > MaxTTL {
+	if err := json.Unmarshal(value, &r); err != nil || r.Boot == "" || r.TTL <= 0 || r.TTL > MaxTTL || r.Reserved > r.Fence {
 		return Record{Holder: "(unreadable)"}
 	}
+	r.Fence -= r.Reserved
 	return r
 }

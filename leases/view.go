@@ -101,7 +101,7 @@ func (m *Machine) learn(now time.Time, s Seen) {
 	if s.Fence != v.Fence {
 		v.epochSince = now
 	}
-	v.Seen, v.known, v.since, v.older, v.highestFence = s, true, now, Seen{}, max(v.highestFence, s.Fence)
+	v.Seen, v.known, v.since, v.older, v.highestFence = s, true, now, Seen{}, max(v.highestFence, s.Fence+s.Reserved)
 	v.longestTTL = max(v.longestTTL, m.cfg.TTL, s.TTL)
 	v.claimJitter = time.Duration(m.jitter(int64(min(m.cfg.TTL/100, 20*time.Millisecond))))
 	m.failures, m.retryAt, m.learnedAfter = 0, time.Time{}, m.lastRequest

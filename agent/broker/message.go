@@ -41,6 +41,8 @@ type Message struct {
 	Take uint64
 	// Tenure is the lease epoch in which the job was taken. It is nil unless the queue has a single active consumer.
 	Tenure *Tenure
+	// FenceOffset is added to the epoch's fence. It rises whenever the previous job's worker must be fenced off.
+	FenceOffset uint64
 }
 
 // NewMessage converts a job that the leader of the named queue has assigned into a Message. The caller must set the

@@ -51,6 +51,6 @@ func (t *Tenure) Until() time.Time {
 	return until
 }
 
-// Fence returns the fencing token of the lease under which the job was taken, or 0 if the queue has no single active
-// consumer.
-func (m *Message) Fence() uint64 { return m.Tenure.Fence() }
+// Fence returns the fencing token for the job's worker, or 0 if the queue has no single active consumer. It is at least that
+// of the lease under which the job was taken.
+func (m *Message) Fence() uint64 { return m.Tenure.Fence() + m.FenceOffset }

@@ -36,7 +36,7 @@ func (c *Capsule) takeRoundRobin(now time.Time) {
 		if s.advice != queue.NoAdvice && offer.accepts < s.accepted {
 			s.skipUntil = time.Time{} // the queue was empty only for busier workers
 		}
-		if !c.shouldPoll(s, now) {
+		if !c.shouldPoll(s, now) || c.awaitsActiveWorker(s, now) {
 			continue
 		}
 		if ready++; first == nil {

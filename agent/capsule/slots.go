@@ -61,6 +61,8 @@ func (c *Capsule) currentOffer(emptying *inflight.Worker, now time.Time) offer {
 		}
 		if p.settled {
 			p.worker.HasRoom(want, c.concurrency)
+		} else if !p.acksQueued && c.runsActiveJob(p.worker) {
+			want-- // the pull may carry that job's ack, and the next job needs the slot once the leader has answered
 		}
 		o.credit += want
 		o.accepts = min(o.accepts, has.Accepts)
@@ -112,13 +114,17 @@ func (c *Capsule) assign(s *source, messages []*broker.Message, now time.Time) {
 	slowed, probe := c.isSlowed(s), c.pickProbe(s, messages, now)
 	for _, m := range messages {
 		var p *pull
-		// An adoption may have taken the slot while the job was on its way.
-		if (!slowed || m == probe) && !s.trial.hasJob() && (c.adoptedJobs() == 0 || c.busySlots() < c.concurrency) {
+		// While the job was on its way, an adoption may have taken the slot, or the active worker's pull may have ended.
+		hasSlot := (c.adoptedJobs() == 0 || c.busySlots() < c.concurrency) && !c.awaitsActiveWorker(s, now)
+		if (!slowed || m == probe) && !s.trial.hasJob() && hasSlot {
 			p = c.claimSlot(s, m.Job)
 		}
 		if p == nil {
 			unused = append(unused, m)
 			continue
+		}
+		if m.Tenure != nil {
+			s.active.noteStart(p, m)
 		}
 		p.messages = append(p.messages, m)
 		c.delivered++
@@ -139,8 +145,10 @@ func (c *Capsule) assign(s *source, messages []*broker.Message, now time.Time) {
 
 // The ranks of pulls, in the order in which they get jobs.
 const (
-	rankSettled = iota // its slots are already free
+	rankActive  = iota // its worker keeps a queue with a single active consumer
+	rankSettled        // its slots are already free
 	rankSettling
+	rankLast // its worker did not finish such a queue's last job, or needs its slot for another such queue
 	rankEmptying
 	ranks
 )
@@ -154,7 +162,7 @@ func (c *Capsule) claimSlot(s *source, j *inflight.Job) *pull {
 	}
 	for rank := range ranks {
 		for _, p := range c.pulls {
-			if c.rank(p) == rank && j.Assign(&s.load, p.worker) {
+			if c.rank(s, p) == rank && j.Assign(&s.load, p.worker) {
 				return p
 			}
 		}
@@ -162,10 +170,15 @@ func (c *Capsule) claimSlot(s *source, j *inflight.Job) *pull {
 	return nil
 }
 
-func (c *Capsule) rank(p *pull) int {
+func (c *Capsule) rank(s *source, p *pull) int {
+	wasActive := s.tenure != nil && s.active.tenure != nil && p.worker == s.active.worker
 	switch {
 	case p.worker != nil && p.worker == c.emptying:
 		return rankEmptying
+	case wasActive && s.active.keeps:
+		return rankActive
+	case wasActive || c.isActiveElsewhere(p.worker, s):
+		return rankLast
 	case p.settled || p.acksQueued:
 		return rankSettled
 	}

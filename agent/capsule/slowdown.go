@@ -68,6 +68,7 @@ func (c *Capsule) SetHasRival(queue string, has bool) {
 // Failed counts a failed attempt of the job m. The jobs that one crash loses count as one attempt.
 func (c *Capsule) Failed(m *broker.Message, how queue.Result) {
 	c.updateSource(m.Queue, func(s *source, now time.Time) {
+		s.active.failed = true
 		if s.slow.failures++; s.slow.failures == 1 {
 			s.slow.since, s.slow.proven = now, false
 		}

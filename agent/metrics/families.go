@@ -110,7 +110,7 @@ var (
 	demand          = gauge("fairlead_capsule_demand", "1 while an app uses the capsule.", "capsule")
 	backsOff        = gauge("fairlead_backing_off", "1 while the capsule skips the queue because another capsule has a higher consumer priority.", "capsule", "queue")
 	leaseState      = gauge("fairlead_lease_state", "Only for queues with a single active consumer. The state label is holder, handing_over, standby or idle. The capsule's current state has the value 1.", "capsule", "queue", "state")
-	leaseFence      = gauge("fairlead_lease_fence", "The single active consumer's current fencing token.", "capsule", "queue")
+	leaseFence      = gauge("fairlead_lease_fence", "The fencing token with which the single active consumer's lease began. A job's can be higher.", "capsule", "queue")
 	paused          = gauge("fairlead_paused", "1 while an operator has paused the queue.", "queue")
 	messageLimit    = gauge("fairlead_limit_messages", "The queue's max_messages. Absent without a limit.", "queue")
 	byteLimit       = gauge("fairlead_limit_bytes", "The queue's max_bytes. Absent without a limit.", "queue")

@@ -28,7 +28,7 @@ func (st settler) Queue(messages []*broker.Message, list []queue.Settlement, don
 	}
 	for i, m := range messages {
 		settlement := &list[i]
-		settlement.Seq, settlement.Delivery, settlement.Fence = m.Seq, tokenOf(m), m.Fence()
+		settlement.Seq, settlement.Delivery, settlement.Fence = m.Seq, tokenOf(m), m.Tenure.Fence()
 		if settlement.Output != "" {
 			st.boundOutput(m, settlement)
 		}

@@ -131,7 +131,7 @@ func (s *Set) newCandidate(cc config.Capsule, queue string) *Candidate {
 		revoke: s.o.Revoke, queue: queue, capsule: s.o.Capsule(cc.Name), priority: cc.ConsumerPriority, log: s.o.Logger.With("queue", queue, "capsule", cc.Name),
 	}
 	candidate.runner = leases.Run(s.o.Bucket, leasePrefix+queue, leases.Config{
-		ID: candidateID(s.o.Agent, cc.Name), Boot: rand.Text(), TTL: s.o.TTL(),
+		ID: candidateID(s.o.Agent, cc.Name), Boot: rand.Text(), TTL: s.o.TTL(), Reserved: capsule.ReservedFences,
 	}, candidate.handle)
 	return candidate
 }
