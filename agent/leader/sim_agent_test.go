@@ -339,7 +339,8 @@ func (s *sim) orphan(h *simHeld) {
 		return
 	}
 	s.log("%s adopts message %d of %s", a.boot, h.of.id, h.token.Boot)
-	a.member.Adopt(h.seq, h.token, func(status queue.Status) {
+	fromNote := h.seq%2 == 0
+	a.member.Transfer(Adopt{Seq: h.seq, Token: h.token, Inherit: fromNote}, func(status queue.Status, _ *inflight.Job, _ *inflight.Attempt) {
 		if status != queue.OK {
 			s.check.refused(h, status)
 			h.over = true

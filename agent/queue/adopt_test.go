@@ -1,6 +1,7 @@
 package queue
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -51,6 +52,25 @@ func TestALeftJobUsesNoAttemptUnlessItIsAdopted(t *testing.T) {
 		expect.Equal(t, "the attempt that has ended", s.q.state.Back[seq].Attempt, 1)
 		expect.Equal(t, "the reason for a dead letter", s.q.state.Back[seq].Final, want)
 	}
+}
+
+// A stuck server has not recorded that the job was left, so only the next agent's note says so.
+func TestAnInheritedJobCanBeExcusedAfterItsTimeLimit(t *testing.T) {
+	def := fair(1)
+	def.Timeout, def.Retry.MaxAttempts = 2*time.Second, 1
+	s := newStream(t, def)
+	s.publish("p0.a")
+	seq := s.next(1)[0].Seq
+	token, by := s.q.state.Out[seq].Token(), journal.Delivery{Boot: "next", Take: 1}
+	s.now = s.now.Add(2 * def.Timeout)
+	s.restart()
+	expect.Equal(t, "another delivery is inherited", s.q.Inherit(s.now, seq, journal.Delivery{Boot: "other", Take: 1}, by), false)
+	expect.Equal(t, "the job is inherited", s.q.Inherit(s.now, seq, token, by), true)
+	revoked := s.q.Beat(s.now, &Beat{Boot: by.Boot, Open: 2, Held: []Holding{{Seq: seq, Take: by.Take}}})
+	expect.Equal(t, "its worker is told to stop", len(revoked) == 1 && revoked[0].TimedOut, true)
+	s.q.Settle(s.now, &Settlement{Seq: seq, Delivery: token, Result: Lost, Stop: AgentStop, By: by.Boot})
+	back := s.q.state.Back[seq]
+	expect.Equal(t, "the attempt, its excuse and the reason for a dead letter", fmt.Sprint(back.Attempt, back.Past.Excused, back.Final), "1 1")
 }
 
 func TestAWorkerWithoutASessionKeepsItsJobUntilThatStartsAgain(t *testing.T) {
