@@ -1671,6 +1671,7 @@ components:
         latest: {type: array, description: "dead letters; empty on the sockets", items: {$ref: "#/components/schemas/DeadLetter"}}
         as_of: {type: string, format: date-time, description: older than the overview when the queue could not be looked at since}
         held_back: {type: array, items: {$ref: "#/components/schemas/HeldBack"}, description: what waits because of a limit}
+        schedules_due: {type: boolean, description: "the leader may be about to publish the job of an overdue schedule, as after an outage"}
         warnings: {type: array, items: {type: string}}
         problems: {type: array, items: {$ref: "#/components/schemas/Problem"}, description: why the queue cannot serve}
         unknown: {type: boolean, description: "in a list: the leader did not answer, so the numbers mean nothing"}

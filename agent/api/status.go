@@ -188,6 +188,9 @@ type QueueStatus struct {
 	// a last_error, including configured ones. Both numbers can be a few seconds old.
 	APISchedules     int `json:"api_schedules,omitempty"`
 	FailingSchedules int `json:"failing_schedules,omitempty"`
+	// SchedulesDue is true while the leader may be about to publish the job of an overdue schedule, as after an outage.
+	// Agents up to 1.1.0 do not report it.
+	SchedulesDue bool `json:"schedules_due,omitempty"`
 
 	// Subscription is nil unless the queue subscribes to events.
 	Subscription *Subscription `json:"subscription,omitempty"`

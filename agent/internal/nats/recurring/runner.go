@@ -57,6 +57,8 @@ type Runner struct {
 	Count func(queue, result string)
 	// InFlight, if not nil, counts the schedule runs in flight for each tenant.
 	InFlight *InFlight
+	// Wake, if not nil, makes a runner that does not lead check at once whether it does.
+	Wake <-chan struct{}
 	// Warn logs a warning that may repeat often.
 	Warn func(text string, args ...any)
 	// Started is when the agent was started. Ticks that were missed well before this time count as an outage.
@@ -68,6 +70,7 @@ type Runner struct {
 type State struct {
 	Leads   bool
 	Count   int
+	Due     bool  // a schedule is due, or its tick is being published
 	Failing int   // schedules whose latest tick could not be published
 	Err     error // why the source cannot be read; the counts are then unknown
 }
@@ -82,6 +85,7 @@ func (r *Runner) Run(ctx context.Context) {
 		}
 		select {
 		case <-time.After(pollInterval):
+		case <-r.Wake:
 		case <-ctx.Done():
 		}
 	}
@@ -170,7 +174,9 @@ func (t *term) poll(ctx context.Context) {
 	if err != nil {
 		t.Warn("the schedules cannot be read; trying again", "queue", t.def.Name, "error", err)
 	}
-	t.report(ctx, State{Leads: true, Count: count, Failing: min(t.table.Failing(), count), Err: err})
+	next := t.table.Next()
+	due := t.table.Running() > 0 || !next.IsZero() && !next.After(now)
+	t.report(ctx, State{Leads: true, Count: count, Due: due, Failing: min(t.table.Failing(), count), Err: err})
 	// Cross-check the table against the source's count. The table may have missed schedules, or hold many deleted ones.
 	differs := t.table.Len() < count || t.table.Len() > 2*count+rebuildSlack
 	if err == nil && differs && now.Sub(t.rebuilt) >= rebuildInterval {
