@@ -14,11 +14,29 @@ import (
 const (
 	// rateWait applies while a rate or a budget holds jobs back.
 	rateWait = time.Duration(math.MaxInt64)
-	// overdueWait applies while a delayed job is due. It ends, because the job may be unable to enter a full queue.
+	// planWait is the longest wait for a tenant's plan. It covers all rates per second and per minute.
+	planWait = 90 * time.Second
+	// overdueWait applies while a delayed job or a schedule is due. It ends, because the job may be unable to enter a
+	// full queue.
 	overdueWait = 10 * time.Second
 	// doubtWait applies if the agent has not said whether jobs are due. It lets a due job enter its queue.
 	doubtWait = 2 * time.Second
 )
+
+// listedTenants is the number of tenants for which the worker asks what holds their jobs back.
+const listedTenants = 100
+
+// dueJobs describes the jobs that are due, but cannot be pulled yet.
+type dueJobs struct {
+	wait time.Duration // how long the worker should wait for them
+	left []leftTenant  // the tenants for whose jobs it should not wait
+}
+
+// leftTenant is a tenant whose plan allows no start within planWait.
+type leftTenant struct {
+	queue string
+	held  api.HeldBack
+}
 
 // emptiness tracks what a worker with UntilEmpty has learned since it last got a job. An empty pull does not show that no
 // job is due, so the worker then asks. If none is, one more pull finds any job that has become free in between.
@@ -27,11 +45,16 @@ type emptiness struct {
 	checking bool      // the worker is asking whether jobs are due
 	awaiting bool      // some are
 	final    bool      // none is, so the next empty pull ends the worker
+	left     []leftTenant
 }
 
 // handleEmptyPull ends a worker with UntilEmpty after its final pull. Before that, it asks whether jobs are due.
 func (w *worker) handleEmptyPull() {
 	if w.empty.final {
+		for _, t := range w.empty.left {
+			w.log.Warn("client: a tenant's jobs are left in the queue, because its plan allows no start soon",
+				"queue", t.queue, "key", *t.held.Key, "waiting", t.held.Waiting, "next_start", t.held.Until)
+		}
 		w.remaining = 0
 		return
 	}
@@ -40,27 +63,38 @@ func (w *worker) handleEmptyPull() {
 	}
 	w.empty.checking = true
 	w.request(func() func() {
-		wait := w.client.waitForDueJobs(w.pullCtx, w.capsule)
+		due := w.client.findDueJobs(w.pullCtx, w.capsule)
 		return func() {
-			if wait == rateWait {
+			if due.wait == rateWait {
 				w.empty.since = time.Now()
 			}
-			awaiting := time.Since(w.empty.since) < wait
-			w.empty = emptiness{since: w.empty.since, awaiting: awaiting, final: !awaiting}
+			awaiting := time.Since(w.empty.since) < due.wait
+			w.empty = emptiness{since: w.empty.since, awaiting: awaiting, final: !awaiting, left: due.left}
 		}
 	})
 }
 
-// waitForDueJobs returns how long a worker of the capsule should wait for jobs that are due, but cannot be pulled yet.
-func (c *Client) waitForDueJobs(ctx context.Context, capsule string) (wait time.Duration) {
+// findDueJobs asks the agent for the due jobs of a capsule's queues. An agent that refuses to say has none.
+func (c *Client) findDueJobs(ctx context.Context, capsule string) (due dueJobs) {
 	queues, err := c.queuesOf(ctx, capsule)
 	if IsRetryable(err) {
-		return doubtWait
+		return dueJobs{wait: doubtWait}
 	}
-	for _, queue := range queues {
-		wait = max(wait, c.waitForQueue(ctx, strings.TrimSpace(queue)))
+	for _, name := range queues {
+		name = strings.TrimSpace(name)
+		q, err := c.Queue(ctx, name, listedTenants)
+		switch {
+		case IsRetryable(err):
+			due.wait = max(due.wait, doubtWait)
+		case err == nil && !q.Paused:
+			wait, left := waitForRates(q)
+			if wait == 0 {
+				wait = c.waitForOverdue(ctx, name, q)
+			}
+			due = dueJobs{max(due.wait, wait), append(due.left, left...)}
+		}
 	}
-	return wait
+	return due
 }
 
 // queuesOf returns the names of a capsule's queues.
@@ -82,16 +116,11 @@ func (c *Client) queuesOf(ctx context.Context, capsule string) (names []string, 
 	return names, nil
 }
 
-// waitForQueue is like waitForDueJobs, for one queue. An agent that refuses to say has no due jobs.
-func (c *Client) waitForQueue(ctx context.Context, queue string) time.Duration {
-	q, err := c.Queue(ctx, queue, 0)
+// waitForOverdue returns how long to wait for the jobs that are due, but have not entered the queue yet.
+func (c *Client) waitForOverdue(ctx context.Context, queue string, q *api.QueueStatus) time.Duration {
 	switch {
-	case IsRetryable(err):
-		return doubtWait
-	case err != nil || q.Paused:
-		return 0
-	case isHeldByRate(q):
-		return rateWait
+	case q.SchedulesDue:
+		return overdueWait
 	case q.Delayed <= q.Retrying:
 		return 0
 	}
@@ -105,9 +134,36 @@ func (c *Client) waitForQueue(ctx context.Context, queue string) time.Duration {
 	return 0
 }
 
-// isHeldByRate reports whether a rate or a budget holds back any jobs of q that are not paused anyway.
-func isHeldByRate(q *api.QueueStatus) bool {
-	paused := 0
+// waitForRates returns how long to wait for the jobs of q that a rate or a budget holds back, and the tenants to leave.
+func waitForRates(q *api.QueueStatus) (wait time.Duration, left []leftTenant) {
+	ignored, behindQueueRate, tenants := countPaused(q), 0, 0
+	for _, h := range q.HeldBack {
+		if h.Key != nil {
+			tenants++
+		}
+		switch {
+		case h.Because != api.HeldByRate && h.Because != api.HeldByCostRate, h.Waiting == 0:
+		case h.Key == nil:
+			behindQueueRate = h.Waiting
+		case slices.ContainsFunc(q.Controls.PausedKeys, func(p api.PausedKey) bool { return p.Key == *h.Key }):
+		case time.Until(h.Until) > planWait:
+			ignored += h.Waiting
+			left = append(left, leftTenant{q.Name, h})
+		default:
+			wait = rateWait
+		}
+	}
+	switch {
+	case behindQueueRate > ignored:
+		wait = rateWait
+	case len(left) > 0 && tenants >= listedTenants: // the plan of a tenant that is not listed may allow a start sooner
+		wait = max(wait, planWait)
+	}
+	return wait, left
+}
+
+// countPaused returns how many waiting jobs of q belong to a paused tenant or kind.
+func countPaused(q *api.QueueStatus) (paused int) {
 	for _, k := range q.Keys {
 		if k.Paused {
 			paused += int(k.Waiting)
@@ -118,13 +174,5 @@ func isHeldByRate(q *api.QueueStatus) bool {
 			paused += h.Waiting
 		}
 	}
-	return slices.ContainsFunc(q.HeldBack, func(h api.HeldBack) bool {
-		switch {
-		case h.Because != api.HeldByRate && h.Because != api.HeldByCostRate:
-			return false
-		case h.Key == nil:
-			return h.Waiting > paused
-		}
-		return h.Waiting > 0 && !slices.ContainsFunc(q.Controls.PausedKeys, func(p api.PausedKey) bool { return p.Key == *h.Key })
-	})
+	return paused
 }

@@ -74,14 +74,16 @@ func Logger(l *slog.Logger) Option { return func(w *worker) { w.log = l } }
 func Limit(n int) Option { return func(w *worker) { w.remaining = n } }
 
 // UntilEmpty makes Work return when no job is waiting and no handler is running. Work waits for the jobs that a rate or
-// a budget holds back, and for delayed jobs that are due. It does not wait for jobs that are paused or not due yet, nor
-// for those that wait for another worker's job.
+// a budget holds back, and for delayed jobs and schedules that are due. It does not wait for jobs that are paused or not
+// due yet, nor for those that wait for another worker's job. It also leaves the jobs of a tenant whose plan allows no
+// start within 90 seconds, and logs a warning for that tenant.
 func UntilEmpty() Option { return func(w *worker) { w.untilEmpty = true } }
 
 // Work pulls jobs from a capsule and calls handler for each, at most concurrency at a time. When ctx ends, it stops
 // pulling, waits for the running handlers, sends their results and returns nil. If the agent does not confirm those
 // results, it returns ErrUntold. A job with steps pauses before its next new [Step], so Work waits only for the steps
-// that are under way. It waits only briefly for the handler of a revoked job; see AbandonAfter.
+// that are under way. It waits only briefly for the handler of a revoked job; see AbandonAfter. If the agent stops too,
+// and no other follows within ten seconds, Work revokes the running jobs. They run again, and have used no attempt.
 //
 // Work uses the agent at FAIRLEAD_SOCKET, or at DefaultSocket. For another agent, use [Client.Work]. To use a different
 // handler for each kind of job, see Mux.

@@ -71,7 +71,7 @@ goes down, the worker reconnects.`,
 	concurrency := addNumberFlag(command, "concurrency", 1, 500, "how many commands run at once, at most 500")
 	var lease time.Duration
 	addDurationFlag(command, &lease, "lease", time.Second, "the length of each job's lease (default: the capsule's lease setting)")
-	untilEmpty := flags.Bool("exit-when-empty", false, "exit when no job is due or running; wait for rate limits, but not for paused queues or jobs of the future")
+	untilEmpty := flags.Bool("exit-when-empty", false, "exit when no job is due or running; wait for rate limits, but not for paused queues, jobs of the future, or a plan that allows no start within 90s")
 	limit := addNumberFlag(command, "max-messages", math.MaxInt, math.MaxInt, "exit after this many jobs")
 	command.RunE = a.addSocketFlag(command).withClient(func(ctx context.Context, c *client.Client, args []string) error {
 		dash := command.ArgsLenAtDash()

@@ -12,4 +12,5 @@
 // # Non-guarantees
 //
 //   - The counts of schedules in a status can be a few seconds old.
+//   - Only the status at a queue's leader says that schedules which were set through the API are overdue.
 package cron

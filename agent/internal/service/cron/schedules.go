@@ -28,6 +28,7 @@ type Scheduler struct {
 	publisher  *node.Publisher
 	metrics    *metrics.Metrics
 	readErrors sync.Map // queue name -> the error text from reading its schedules as leader
+	catchUps   sync.Map // queue name -> *catchUp
 }
 
 // New returns a scheduler that runs no schedules until RunSchedules is called.

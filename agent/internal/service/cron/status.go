@@ -13,8 +13,14 @@ import (
 func (sc *Scheduler) DescribeSchedules(def *config.Queue, q *api.QueueStatus) {
 	for _, s := range recurring.ConfiguredSchedules(sc.node.Client.Bucket(), def) {
 		q.Schedules = append(q.Schedules, api.Upcoming{Name: s.Name, Next: s.NextAt(time.Now())})
+		if s.Progress.Error == "" && !s.Progress.Due(s.Times, time.Now(), time.Time{}).IsZero() {
+			q.SchedulesDue = true
+		}
 	}
-	summary, _ := sc.node.Client.Schedules(def.Name).Summary()
+	summary, used := sc.node.Client.Schedules(def.Name).Summary()
+	if overdue, runs := sc.catchUps.Load(def.Name); used && runs && sc.node.Member(def.Name).Position().Leads {
+		q.SchedulesDue = q.SchedulesDue || overdue.(*catchUp).isBehind()
+	}
 	q.APISchedules, q.FailingSchedules = summary.Count, sc.failingSchedules(def)
 	q.Warnings = append(q.Warnings, sc.Warnings(def)...)
 }

@@ -36,7 +36,9 @@ func (sc *Scheduler) RunSchedules(queue string, ledDefinition func() (config.Que
 	stored := file
 	file.Open = func() recurring.Source { return recurring.NewFile(b, queue, warn) }
 	stored.Open = func() recurring.Source { return recurring.NewIndex(store, warn) }
-	stored.Report, stored.InFlight = sc.scheduleReporter(store), &sc.node.Member(queue).Ticks
+	overdue := newCatchUp()
+	sc.catchUps.Store(queue, overdue)
+	stored.Report, stored.Wake, stored.InFlight = sc.scheduleReporter(store, overdue), overdue.wake, &sc.node.Member(queue).Ticks
 	for _, r := range []*recurring.Runner{&file, &stored} {
 		sc.node.Go(func() {
 			select {
@@ -51,9 +53,10 @@ func (sc *Scheduler) RunSchedules(queue string, ledDefinition func() (config.Que
 // scheduleReporter returns a callback that makes the state of a queue's stored schedules available to status requests.
 // The callback remembers read errors in this agent. If this agent leads the queue, the callback also stores the numbers
 // of schedules for all agents to read, at most once per summaryInterval.
-func (sc *Scheduler) scheduleReporter(store *recurring.Store) func(context.Context, recurring.State) {
+func (sc *Scheduler) scheduleReporter(store *recurring.Store, overdue *catchUp) func(context.Context, recurring.State) {
 	var written time.Time
 	return func(ctx context.Context, s recurring.State) {
+		overdue.note(s)
 		if _, used := store.Summary(); s.Err != nil && used {
 			sc.readErrors.Store(store.Queue, s.Err.Error())
 		} else {
