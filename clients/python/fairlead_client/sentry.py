@@ -1,4 +1,4 @@
-"""Gives each job a copy of the Sentry scope in which its worker was started.
+"""Gives each job a copy of the Sentry scope in which its worker was started, with a trace of its own.
 
 A job's context starts empty, so its events would lack the tags that the app has set at its start. Nothing here imports Sentry: it acts
 only in a process that has.
@@ -21,4 +21,10 @@ def job_scopes() -> Scopes:
         use: Callable[[object], AbstractContextManager[object]] = sdk.scope.use_isolation_scope
     except AttributeError:  # Sentry is not imported, or is too old
         return nullcontext
-    return lambda: use(shared.fork())
+
+    def enter() -> AbstractContextManager[object]:
+        scope = shared.fork()
+        scope.set_new_propagation_context()  # a fork would share the worker's trace, and that trace's sampling decision
+        return use(scope)
+
+    return enter
