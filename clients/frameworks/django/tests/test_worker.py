@@ -182,6 +182,21 @@ class TestAroundATask(Case):
         self.assertRegex(said, f"of default, key '', attempt 1, kind 'shop.tasks.fail', id '{result.id}'> failed: .*ValueError: no such order")
         self.assertEqual((said.count("> failed: "), said.count("Traceback")), (1, 1))
 
+    def test_logging_can_be_the_name_of_a_file(self):
+        self.agent()
+        for logger in ("shop", "django", "django.tasks"):
+            (self.folder / "worker.log").write_text("")
+            (self.folder / "logging.ini").write_text(
+                "[loggers]\nkeys=root,named\n[handlers]\nkeys=console\n[formatters]\nkeys=\n[logger_root]\nhandlers=\n"
+                f"[logger_named]\nqualname={logger}\nhandlers=console\n[handler_console]\nclass=StreamHandler\n"
+            )
+            worker = self.worker(LOGGING_CONFIG="logging.config.fileConfig", LOGGING=str(self.folder / "logging.ini"))
+            self.until(lambda worker=worker: "Running tasks" in self.text("worker.log") or worker.poll() is not None, "the worker starts")
+            self.assertIsNone(worker.poll(), self.text("worker.log"))
+            self.finished(tasks.fail.enqueue("value"))
+            worker.terminate()
+            self.assertEqual((worker.wait(), self.text("worker.log").count("Traceback")), (0, 1), logger)
+
     def test_a_stop_finishes_what_has_started(self):
         def pulls():
             return sum(capsule["pulls"] for capsule in json.loads(shared(None).call("GET", "/v1/status"))["capsules"])

@@ -7,6 +7,7 @@ import json
 import logging
 import time
 from argparse import ArgumentParser
+from collections.abc import Mapping
 from typing import Any
 
 from django.conf import settings
@@ -96,15 +97,20 @@ def _queue_names(backend: Backend, given: list[str] | None) -> list[str]:
 
 def _log_tasks(verbosity: int) -> None:
     """Print what Django logs about tasks. Its default logging does so only with DEBUG, and would hide every failure."""
-    named = (settings.LOGGING or {}).get("loggers", {})
     for name in ("django.tasks", "fairlead_client"):  # LOGGING turns off the existing loggers that it does not name
         logging.getLogger(name).disabled = False
-    has_handlers = any(named.get(name, {}).get("handlers") is not None for name in ("django", "django.tasks"))
-    if not has_handlers and not settings.DEBUG and not logging.getLogger().handlers:
+    if not any(map(_has_own_handlers, ("django", "django.tasks"))) and not settings.DEBUG and not logging.getLogger().handlers:
         handler = logging.StreamHandler()
         handler.setLevel(logging.INFO if verbosity else logging.WARNING)
         handler.setFormatter(logging.Formatter("%(asctime)s %(levelname)s %(message)s"))
         logging.getLogger("django.tasks").addHandler(handler)
+
+
+def _has_own_handlers(logger: str) -> bool:
+    """Report whether the app has chosen a logger's handlers. With its own LOGGING_CONFIG, LOGGING can be anything, such as a file's name."""
+    if isinstance(settings.LOGGING, Mapping):
+        return settings.LOGGING.get("loggers", {}).get(logger, {}).get("handlers") is not None
+    return any(not handler.filters for handler in logging.getLogger(logger).handlers)  # Django's default handlers filter by DEBUG
 
 
 def _close_databases() -> None:
