@@ -1,5 +1,5 @@
 'use strict';
-// The JSON of the values that a handler reports or stores.
+// The JSON of a payload, and of the values that a handler reports or stores.
 const { builtin } = require('./builtin.js');
 const { inspect, types } = builtin('node:util');
 
@@ -53,4 +53,37 @@ function isUnread(value) {
   return ['then', 'pipe', 'getReader', 'arrayBuffer'].some((name) => typeof value?.[name] === 'function');
 }
 
-module.exports = { encode, isUnread, readable };
+/**
+ * Parses a payload. Its SyntaxError never quotes the text, which may be a secret, because errors are logged and stored.
+ * @type {(text: string) => any}
+ */
+function parsePayload(text) {
+  try {
+    return JSON.parse(text);
+  } catch (error) {
+    if (!quotesText(error)) throw error;
+  }
+  // Such an error has no position. The shortest beginning of the text that causes it ends with the token.
+  let [good, bad] = [0, text.length];
+  while (bad - good > 1) {
+    const length = (good + bad) >> 1;
+    if (hasBadToken(text.slice(0, length))) bad = length;
+    else good = length;
+  }
+  throw new SyntaxError(`Unexpected token in JSON at position ${good}`);
+}
+
+/** @type {(error: any) => boolean} */
+const quotesText = (error) => error.message.endsWith('is not valid JSON');
+
+/** @type {(text: string) => boolean} */
+function hasBadToken(text) {
+  try {
+    JSON.parse(text);
+    return false;
+  } catch (error) {
+    return quotesText(error);
+  }
+}
+
+module.exports = { encode, isUnread, parsePayload, readable };

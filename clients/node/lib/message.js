@@ -1,7 +1,7 @@
 'use strict';
 const { builtin } = require('./builtin.js');
 const { types } = builtin('node:util');
-const { encode } = require('./json.js');
+const { encode, parsePayload } = require('./json.js');
 const { applyRetry } = require('./retries.js');
 const { StepRun } = require('./steps.js');
 const { MAX_COST, wholeCost } = require('./values.js');
@@ -66,7 +66,7 @@ class Message {
   }
 
   /** @returns {any} */
-  json() { return JSON.parse(decoder.decode(this.data)); }
+  json() { return parsePayload(decoder.decode(this.data)); }
 
   /** @type {import('../index.js').StepMessage['step']} */
   step(name, compute, options) { return this.#useSteps().step(name, compute, options); }

@@ -18,6 +18,8 @@ const SLICE = 5; // ms of starting handlers, after which the event loop gets a t
 // A job that has waited behind busy handlers for this many ms, and this share of its time limit, is fetched again with a fresh limit.
 const STALE_AFTER = 1000;
 const STALE_SHARE = 0.1;
+const GRACE_CAUSES = ['unknown_kind', 'invalid_payload']; // a queue's grace brings these failures back every few seconds
+const MAX_REPORTED = 100_000; // attempts that a worker remembers, so that it reports each once
 
 /** @typedef {import('./middleware.js').Handler} Handler */
 /** @typedef {Message & import('../index.js').Delivery} Delivery */
@@ -53,6 +55,8 @@ class Runner {
   /** The async context in which work() was called. Each job starts from it, whatever earlier jobs have entered. */
   #home = new AsyncResource('fairlead.Worker');
   #log = new FailureLog();
+  /** @type {Set<string>} the attempts that onError has got for one of GRACE_CAUSES, the oldest first */
+  #reported = new Set();
   #port;
   #acks;
   #handler;
@@ -197,10 +201,24 @@ class Runner {
       const outcome = verdict(problem);
       this.#end(task, Message.completeVerdict(message, problem, outcome));
       if (outcome.result === 'snooze' || task.revoked) return undefined; // a revocation has been reported already
+      if (this.#hasHook && GRACE_CAUSES.includes(`${outcome.cause}`) && !this.#noteReport(message)) return undefined;
       // A RetryAfter is the handler's decision and no error, unless it has used up the attempts. So is a Reject that this package has not made.
       const isError = outcome.result === 'nack' ? !outcome.delay || message.attempt === message.maxAttempts : Boolean(outcome.cause);
       return this.#report(task, problem ?? new Error(`${problem}`), isError);
     }
+  }
+
+  /**
+   * Remembers an attempt, and reports whether it is new. A job that is put off keeps its attempt, and counts a snooze. A retried dead letter
+   * starts without snoozes.
+   * @type {(message: Delivery) => boolean}
+   */
+  #noteReport({ queue, seq, attempt, snoozes }) {
+    const name = `${queue} ${seq} ${attempt}`;
+    const known = this.#reported.delete(name);
+    this.#reported.add(name);
+    if (this.#reported.size > MAX_REPORTED) this.#reported = new Set([...this.#reported].slice(-MAX_REPORTED / 2));
+    return !known || !snoozes;
   }
 
   /**

@@ -35,6 +35,45 @@ test('onError gets an invalid payload, but a Reject only with allFailures', asyn
   }
 });
 
+test('onError gets each attempt once, however often a grace brings it back', async (t) => {
+  const never = { '~standard': { version: 1, validate: () => ({ issues: [{ message: 'no number' }] }) } };
+  const { settle } = agent;
+  const runs = new Map();
+  t.mock.method(agent, 'settle', (given) => { // puts each attempt off three times, as an agent with a grace does
+    if (!agent.running.has(given.token)) return settle.call(agent, given); // a result can arrive twice when the worker stops
+    const { seq, attempt } = agent.running.get(given.token);
+    const run = `${seq} ${attempt}`;
+    runs.set(run, (runs.get(run) ?? 0) + 1);
+    return settle.call(agent, given.cause && runs.get(run) <= 3 ? { token: given.token, result: 'snooze', delay: '1ms' } : given);
+  });
+  agent.maxAttempts = 2;
+  for (const allFailures of [false, true]) {
+    const told = [];
+    runs.clear();
+    for (const kind of ['invalid', 'invalid', 'newer']) await publish('q', {}, { kind });
+    const onError = (_, { kind, attempt }) => told.push(`${kind} ${attempt}`);
+    await agent.work('q', [defineJob('q', 'invalid', { input: never }).handle(() => {})], { allFailures, onError });
+    assert.deepEqual([...runs.values()], [4, 4, 4, 4]);
+    assert.deepEqual(told.sort(), ['invalid 1', 'invalid 1', 'newer 1', 'newer 2']);
+  }
+});
+
+test('a payload that is not JSON is not quoted', async () => {
+  const handlers = { typed: defineJob('q', 'typed').handle(() => {}), plain: (message) => message.json() };
+  for (const [payload, position] of [['secret', 0], ['{"token": secret}', 10], [`[${'1, '.repeat(99)}secret]`, 298], ['{"secret" 1}', 10], ['undefined', 0]]) {
+    for (const kind of ['typed', 'plain']) {
+      let logged;
+      await publish('q', payload, { kind });
+      await agent.work('q', handlers, { onError: (error) => { logged = error; } });
+      assert.equal(logged.name, kind === 'typed' ? 'Reject' : 'SyntaxError');
+      for (const text of [agent.settled.at(-1).reason, format(logged)]) {
+        assert.match(text, new RegExp(`at position ${position}\\b`));
+        assert.doesNotMatch(text, /secret|"undefined"/);
+      }
+    }
+  }
+});
+
 test('a timeout is reported although its handler blocks the thread until it returns', { skip: !process.env.LONG_TESTS }, async () => {
   const told = [];
   await publish('q', '', { key: 'acme', timeout: 1000 });

@@ -35,10 +35,10 @@ def describe(problem: BaseException, name: str = "") -> str:
 
 
 def describe_verdict(verdict: BaseException) -> str:
-    """Return the whole text of a Reject or a RetryAfter. If another exception has caused it, add the frames and causes that fit."""
+    """Return the whole text of a Reject or a RetryAfter. If it was raised ``from`` another exception, add the frames and causes that fit."""
     text = cut(str(verdict), MAX_REASON)
     with suppress(Exception):  # a cause that cannot be described must not undo the verdict
-        if _causes(verdict) and (trace := _fit(_lines(verdict), MAX_REASON - len((text + TRACEBACK).encode()))):
+        if verdict.__cause__ is not None and (trace := _fit(_lines(verdict), MAX_REASON - len((text + TRACEBACK).encode()))):
             return text + TRACEBACK + trace
     return text
 

@@ -84,7 +84,8 @@ def _verdict(message: Message, problem: BaseException | None) -> Settlement:
     headline = reason.partition("\n")[0] or _kind(verdict)
     if last and not rejected:
         headline += "; it has used its last attempt on RetryAfter: use Snooze to wait without using an attempt"
-    meant = not cause and TRACEBACK not in reason  # else an invalid payload or another exception is behind it
+    in_except = verdict.__context__ is not None and not verdict.__suppress_context__  # only the log has that exception
+    meant = not cause and not in_except and TRACEBACK not in reason  # else an invalid payload or another exception is behind it
     if (rejected or last) and not meant and LOGGED not in vars(verdict):
         _report(message, headline, logging.ERROR, problem, **cause)
     else:

@@ -70,6 +70,19 @@ class TestReports(Case):
             self.assertRegex(rest, "(?s)raise verdict from error.*Caused by ConnectionError: no route" if first == "not sent" else "^$")
         self.assertEqual((settlement(message(), Reject("bad"))["reason"], records.all[-1].levelname), ("bad", "WARNING"))
 
+    def test_a_verdict_inside_except_leaves_its_trace_to_the_log(self):
+        records = Records(self)
+        for verdict in (Reject("code"), RetryAfter(1, "code")):
+            try:
+                try:
+                    raise ConnectionError("no route")
+                except ConnectionError:
+                    raise verdict  # noqa: B904
+            except Exception as raised:
+                reason = settlement(message(attempt=5), raised)["reason"]
+            self.assertIn("ConnectionError: no route", logging.Formatter().format(records.all[-1]))
+            self.assertEqual((reason, records.all[-1].levelname), ("code", "ERROR"))
+
     def test_repeats_are_counted_once_a_period(self):
         records, summary = Records(self), failure_log.Summary()
         with mock.patch.object(failure_log, "summary", summary), mock.patch.object(failure_log, "time") as clock, mock.patch("threading.Timer") as timer:
@@ -165,3 +178,11 @@ class TestDefinitions(Case):
         agent.work(Worker("q", [definition.handle(lambda payload, _: got.append(payload)) for definition in definitions], concurrency=1))
         self.assertEqual(got, [None, Refresh()])
         self.assertRegex(agent.settled[-1].reason, "it is empty.*text")
+
+    def test_a_payload_that_is_not_json_is_not_quoted(self):
+        agent, records = self.agent(max_attempts=1), Records(self)
+        for kind in ("typed", "plain"):
+            publish("q", '{"token": sk-secret}', kind=kind)
+        agent.work(Worker("q", {"typed": define_job("q", "typed", input=Doc).handle(lambda *_: None), "plain": lambda job: job.json()}))
+        texts = [done.reason for done in agent.settled] + list(map(logging.Formatter().format, records.all))
+        self.assertEqual([("char 10" in text, "secret" in text) for text in texts], [(True, False)] * 4)

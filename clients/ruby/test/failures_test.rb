@@ -25,6 +25,27 @@ class FailuresTest < Minitest::Test
     assert_equal "x" * 4096, settlement { caused(Fairlead::Reject.new("x" * 5000)) }[:reason]
   end
 
+  def test_the_fake_gives_the_bare_text_of_a_verdict_and_stores_its_causes
+    Fairlead::Testing.fake(max_attempts: 1) do |agent|
+      [Fairlead::Reject.new("code\n  detail"), Fairlead::RetryAfter.new(1, "code\n  detail")].each do |verdict|
+        seq = Fairlead.publish("q", "").seq
+        agent.work(Fairlead::Worker.new("q") { caused(verdict) })
+
+        assert_match(/^Caused by ArgumentError/, Fairlead.job("q", seq).attempts.last.error)
+        assert_equal "code\n  detail", agent.settled.last.reason
+      end
+    end
+  end
+
+  def test_a_payload_that_is_not_json_is_not_quoted
+    ["secret", %({"token": secret}), %(["\xFF", 'secret'])].each do |payload|
+      reason = Fairlead::Worker.new("q", &:json).attempt(Fairlead::Testing.message(payload))[:reason]
+
+      assert_match(/\AJSON::ParserError: the payload is not JSON at (byte|line) \d/, reason)
+      refute_match(/secret/, reason + @log.join)
+    end
+  end
+
   def test_a_broken_logger_changes_no_settlement
     @log.freeze
 

@@ -33,6 +33,15 @@ module Fairlead
         end
       end
 
+      # Returns where a JSON::ParserError has found a text invalid, or "". Older versions of json only quote the rest of the text.
+      def position_in(text, error)
+        said = error.message.b
+        rest = said[/\A[^']* at '(.*)'\z/m, 1]
+        return " at byte #{text.bytesize - rest.bytesize}" if rest && text.b.end_with?(rest)
+
+        said[/ at line \d+,? column \d+\z/].to_s.dup.force_encoding(Encoding::UTF_8)
+      end
+
       # Returns an exception and its causes, the outermost first.
       def chain(error)
         Enumerator.produce(error, &:cause).lazy.take_while(&:itself).first(MAX_CHAIN)

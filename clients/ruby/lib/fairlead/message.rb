@@ -2,6 +2,7 @@
 
 require "monitor"
 require_relative "duration"
+require_relative "failure"
 require_relative "report"
 require_relative "step_cost"
 require_relative "steps"
@@ -31,6 +32,9 @@ module Fairlead
 
     # For the adapters: the description of an error that a framework has handled. The job's ack then counts as a failure.
     attr_accessor :handled_failure
+
+    # For the fake agent: the text of the Reject or the RetryAfter that has ended this run, without the causes that are stored below it.
+    attr_accessor :verdict_text
 
     # +store+ keeps the job's steps. The block gets each progress as JSON. Without one, as in a test, a report that cannot be sent raises
     # ArgumentError.
@@ -68,9 +72,13 @@ module Fairlead
     def give_way_at = @delivery["give_way_at"] && Time.iso8601(@delivery["give_way_at"])
     def cost_corrected? = @cost_corrected
 
-    # Returns the payload, parsed. The options are those of JSON.parse.
+    # Returns the payload, parsed. The options are those of JSON.parse. Its error never quotes the payload, which may be a secret.
     def json(**options)
       JSON.parse(data, **options)
+    rescue JSON::NestingError
+      raise
+    rescue JSON::ParserError => e
+      raise JSON::ParserError, "the payload is not JSON#{Failure.position_in(data, e)}", cause: nil
     end
 
     # Sets what this attempt has really used. A fraction is rounded up.

@@ -64,8 +64,9 @@ module Fairlead
         return own_snooze(message, verdict) if verdict.is_a?(Snooze)
 
         cause = cause_field([verdict])
+        message.verdict_text = Failure.cut(verdict.message, Failure::MAX_REASON)
         # The text of an adapter's verdict describes its cause already.
-        reason = cause.empty? ? Failure.describe_verdict(verdict) : Failure.cut(verdict.message, Failure::MAX_REASON)
+        reason = cause.empty? ? Failure.describe_verdict(verdict) : message.verdict_text
         verdict.is_a?(Reject) ? { result: "reject", reason:, **cause } : { result: "nack", reason:, delay: Duration.spell(verdict.delay) }
       end
     end

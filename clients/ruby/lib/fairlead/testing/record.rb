@@ -3,6 +3,7 @@
 module Fairlead
   module Testing
     # The end of one delivery. +result+ is "ack", "nack", "reject" or "snooze"; +delay+ is in seconds.
+    # For a Reject or a RetryAfter, +reason+ is only its text. The error of the job's attempt also has its causes.
     # +pause+ is a reason such as "sleep" or "signal" if the snooze is a pause. +no_work+ is true if the run slept or waited before any new step.
     Settled = Struct.new(:message, :result, :reason, :delay, :scope, :cost, :output, :output_dropped, :pause, :no_work, keyword_init: true)
 
@@ -59,6 +60,7 @@ module Fairlead
         @settled = Settled.new(message:, **settlement.slice(*Settled.members), delay: delay&.to_f, output: output && Answer.parse(output))
         @attempts.last.ended_at = Time.now
         @attempts.last.error = @settled.reason
+        @settled.reason = message.verdict_text if message.verdict_text && !message.revoked?
         @attempts.pop if @settled.result == "snooze"
         record_pause(settlement)
         steps.skip(@settled.delay || 0) unless awaits_signal?
