@@ -6,8 +6,8 @@ Short calls run in the loop's executor, which bounds and reuses connections. A w
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Coroutine
-from functools import wraps
+from collections.abc import Awaitable, Coroutine
+from functools import partial, wraps
 from typing import TYPE_CHECKING, Any, Callable, TypeVar
 
 from .batch import publish_batch
@@ -15,6 +15,7 @@ from .connection import PATIENCE, refusal, shared, socket_path
 from .errors import Duration, FairleadError
 from .events import emit
 from .lookup import Job, Waiting, cancel, job, purge
+from .outages import only_while
 from .plans import set_plan
 from .publishing import publish
 from .scheduling import schedule, unschedule
@@ -31,10 +32,27 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 
 
+async def in_thread(call: Callable[[], T], offload: Callable[[Callable[[], T]], Awaitable[T]] | None = None) -> T:
+    """Await a blocking call, in the loop's executor unless ``offload`` runs it elsewhere.
+
+    A thread cannot be cancelled, but a cancelled call is not repeated. It would otherwise take effect once the agent is back.
+    """
+    awaited = True
+
+    def run() -> T:
+        with only_while(lambda: awaited):
+            return call()
+
+    try:
+        return await (offload(run) if offload else asyncio.to_thread(run))
+    finally:
+        awaited = False
+
+
 def _awaitable(function: Callable[P, T]) -> Callable[P, Coroutine[Any, Any, T]]:
     @wraps(function)
     async def call(*args: P.args, **kwargs: P.kwargs) -> T:
-        return await asyncio.to_thread(function, *args, **kwargs)
+        return await in_thread(partial(function, *args, **kwargs))
 
     return call
 

@@ -53,7 +53,7 @@ class Crew:
         for message in messages:
             message._on_progress = self._listener.progress
             message._open_steps = self._open_steps
-            message._running.socket, message._running.is_stopping = self._socket, self._stopping.is_set
+            message._running.start(self._socket, self._stopping.is_set)
             self._messages[message.token] = message
         self._dispatch(messages, received)
 

@@ -2,16 +2,15 @@
 
 from __future__ import annotations
 
-import asyncio
 import inspect
 import json
 from collections.abc import Awaitable, Coroutine, Iterable, Mapping, Sequence
 from contextlib import suppress
-from functools import update_wrapper
+from functools import partial, update_wrapper
 from typing import Any, Callable, Generic, TypeVar, overload
 
 from . import kinds
-from .aio import wait_async
+from .aio import in_thread, wait_async
 from .batch import BatchResult, publish_batch
 from .errors import Duration, FairleadError, Reject
 from .lookup import Job, wait
@@ -56,7 +55,7 @@ class JobDefinition(Generic[In, Out]):
 
     async def publish_async(self, payload: In, *, key: Name | None = "", id: Name | None = "", **options: Any) -> Published:
         """Like :meth:`publish`, for asyncio."""
-        return await asyncio.to_thread(self.publish, payload, key=key, id=id, **options)
+        return await in_thread(partial(self.publish, payload, key=key, id=id, **options))
 
     def publish_batch(self, jobs: Iterable[tuple[In, Mapping[str, Any]]], *, socket: str | None = None) -> list[BatchResult]:
         """Store jobs as :func:`publish_batch` does. Each is a pair of a payload and its options, such as ``(doc, {"key": "acme"})``.
@@ -72,7 +71,7 @@ class JobDefinition(Generic[In, Out]):
 
     async def publish_batch_async(self, jobs: Iterable[tuple[In, Mapping[str, Any]]], *, socket: str | None = None) -> list[BatchResult]:
         """Like :meth:`publish_batch`, for asyncio."""
-        return await asyncio.to_thread(self.publish_batch, jobs, socket=socket)
+        return await in_thread(partial(self.publish_batch, jobs, socket=socket))
 
     def schedule(self, name: Name, payload: In, **options: Any) -> Schedule:
         """Validate a payload as :meth:`publish` does, and set a schedule that publishes it. It takes the options of :func:`schedule`."""
@@ -80,7 +79,7 @@ class JobDefinition(Generic[In, Out]):
 
     async def schedule_async(self, name: Name, payload: In, **options: Any) -> Schedule:
         """Like :meth:`schedule`, for asyncio."""
-        return await asyncio.to_thread(self.schedule, name, payload, **options)
+        return await in_thread(partial(self.schedule, name, payload, **options))
 
     @overload
     def handle(  # type: ignore[misc] # the two forms overlap only if Out is awaitable, which JSON is not
@@ -130,7 +129,7 @@ class JobDefinition(Generic[In, Out]):
 
     async def signal_async(self, name: str, value: object = True, **options: Any) -> Signalled:
         """Like :meth:`signal`, for asyncio."""
-        return await asyncio.to_thread(self.signal, name, value, **options)
+        return await in_thread(partial(self.signal, name, value, **options))
 
     def _draft(self, payload: In, options: Mapping[str, Any], name: str = "the payload") -> dict[str, Any]:
         """Return the arguments for an untyped publish of a payload."""

@@ -98,7 +98,7 @@ class Message:
         self._opening = threading.Lock()
         self._handler_branch: object = None  # the task that runs the handler, or the id of its thread
         self._on_failure: Optional[Exception] = None  # the Reject or RetryAfter that a job definition makes of a failure
-        self._running = Running(self.token)
+        self._running = Running(self.token, patience=0)  # until a worker starts it, so a test's message never waits
         self._context: Optional[Context] = None  # that of its handler
 
     def json(self) -> Any:

@@ -36,8 +36,13 @@ class Running:
         self.over = False  #: the job is revoked, or its handler has ended
         self.is_stopping: Callable[[], bool] = lambda: False  #: reports whether its worker is stopping
 
+    def start(self, socket: str, is_stopping: Callable[[], bool]) -> None:
+        """Let the calls of a job that an agent has delivered wait for that agent."""
+        self.socket, self.is_stopping, self.patience = socket, is_stopping, math.inf
+
 
 running: ContextVar[Running | None] = ContextVar("fairlead_delivery", default=None)
+_wanted: ContextVar[Callable[[], bool]] = ContextVar("fairlead_wanted", default=lambda: True)
 
 
 class Outage:
@@ -56,7 +61,7 @@ class Outage:
         if self._job is None or self._job.over:
             return False
         waited = time.monotonic() - self._began
-        if waited > self._job.patience or (waited > STOPPING_PATIENCE and self._job.is_stopping()):
+        if waited >= self._job.patience or (waited > STOPPING_PATIENCE and self._job.is_stopping()):
             self._job.over = True
             return False
         if error.code == "outcome_unknown":
@@ -73,20 +78,27 @@ class Outage:
 
 
 def repeat(call: Callable[[], T], outlasts: Callable[[FairleadError], bool]) -> T:
-    """Make a call, and make it again for as long as ``outlasts`` accepts its errors."""
+    """Make a call, and make it again for as long as ``outlasts`` accepts its errors and its caller waits for it."""
     delay, unknown = FIRST_RETRY, None
     while True:
         try:
             return call()
         except FairleadError as error:
-            if not outlasts(error):
+            if not (outlasts(error) and pause(delay)):
                 if unknown and _is_absent(error):  # that error promises that nothing was done
                     raise unknown from None
                 raise
             if error.code == "outcome_unknown" and not error._unread:
                 unknown = error
-        time.sleep(delay)
         delay = min(2 * delay, LONGEST_RETRY)
+
+
+def pause(seconds: float) -> bool:
+    """Sleep between two attempts of a call, and report whether its caller still wants the next one."""
+    wanted = _wanted.get()
+    if wanted():
+        time.sleep(seconds)
+    return wanted()
 
 
 def patiently(call: Callable[[], T], path: str, *, repeatable: bool) -> T:
@@ -102,6 +114,16 @@ def on_behalf_of(job: Running | None) -> Iterator[None]:
         yield
     finally:
         running.reset(before)
+
+
+@contextmanager
+def only_while(wanted: Callable[[], bool]) -> Iterator[None]:
+    """Repeat the calls in a ``with`` block only until their caller's own deadline or cancellation."""
+    before = _wanted.set(wanted)
+    try:
+        yield
+    finally:
+        _wanted.reset(before)
 
 
 def _is_absent(error: FairleadError) -> bool:

@@ -206,7 +206,7 @@ def _serve(handler: Callable[[Any], Any], channel: Channel, agent: str, scopes: 
                 message = Message(*arguments)
                 message._on_progress = partial(channel.send, "progress")
                 message._open_steps = partial(steps.at_agent, agent, stopping)
-                message._running.socket, message._running.is_stopping = agent, stopping.is_set
+                message._running.start(agent, stopping.is_set)
                 given.put(message)
             elif name == "stop":
                 stopping.set()

@@ -1,13 +1,16 @@
 """The calls of a handler during an outage. clients/conformance restarts a real agent."""
 
+import asyncio
 import socket
 import tempfile
 import threading
 from contextvars import copy_context
+from functools import partial
 from unittest import mock
 
-from fairlead_client import BatchResult, FairleadError, Worker, publish, publish_batch, wait
+from fairlead_client import BatchResult, FairleadError, Worker, define_job, emit_async, publish, publish_async, publish_batch, publish_batch_async, wait
 from fairlead_client.outages import MAX_UNANSWERED, Running, on_behalf_of
+from fairlead_client.testing import async_message, message
 from test_worker import PATIENCE, Case
 
 STORED = b'{"queue":"q","priority":0,"key":"","seq":7,"duplicate":false}\n'
@@ -113,3 +116,46 @@ class TestOutages(Case):
         agent.work(Worker("q", lambda _: contexts.append(copy_context())))
         with mock.patch("fairlead_client.outages.time.sleep", side_effect=AssertionError("it waits")):
             self.assertEqual(contexts[0].run(self.code, publish), "no_agent")
+
+    def test_a_step_of_a_test_message_does_not_wait(self):
+        async def step_async():
+            return await async_message().step("send", lambda: asyncio.to_thread(self.code, publish))
+
+        with mock.patch("fairlead_client.outages.time.sleep", side_effect=AssertionError("it waits")):
+            self.assertEqual([message().step("send", lambda: self.code(publish)), asyncio.run(step_async())], ["no_agent"] * 2)
+
+    def test_a_cancelled_call_is_not_repeated(self):
+        typed = define_job("q", "kind", input=int)
+        for call in [
+            partial(publish_async, "q"), partial(publish_batch_async, "q", [{}]), partial(emit_async, "topic"),
+            partial(typed.publish_async, 1), partial(typed.publish_batch_async, [(1, {})]),
+            partial(typed.schedule_async, "tick", 1, every=60), partial(typed.signal_async, "go", seq=1),
+        ]:  # fmt: skip
+            with self.subTest(call):
+                self.assertEqual(self.pauses_of_cancelled(call), 1)
+
+    def pauses_of_cancelled(self, call):
+        """Cancel a handler's call during its first pause, and return how often it has paused. Its second pause ends the job."""
+        job, pausing, cancelled, pauses = Running("token", self.path), threading.Event(), threading.Event(), []
+
+        def pause(_):
+            pauses.append(1)
+            job.over = len(pauses) > 1
+            pausing.set()
+            cancelled.wait(PATIENCE)
+
+        async def handler():
+            task = asyncio.ensure_future(call(socket=self.path))
+            await asyncio.to_thread(pausing.wait, PATIENCE)
+            task.cancel()
+            await asyncio.wait([task])
+            cancelled.set()
+
+        with on_behalf_of(job), mock.patch("fairlead_client.outages.time.sleep", pause):
+            asyncio.run(handler())  # which waits for the call's thread
+        return len(pauses)
+
+    def test_an_awaited_call_is_repeated(self):
+        self.serve(ignore, ignore, store)
+        with on_behalf_of(Running("token", self.path)):
+            self.assertEqual(asyncio.run(publish_async("q", socket=self.path)).seq, 7)

@@ -22,7 +22,7 @@ from .errors import BrokerError, translate, translated
 from .feed import Demand, Feed, Job
 from .inbox import Inbox
 from .listeners import Listener, is_broadcast, topic_for, topics_of
-from .outgoing import declaring_to_publish, sending, stop_declaring, store
+from .outgoing import declaring_to_publish, sending, stop_declaring, store, within_timeout
 from .routes import Routes, destination
 from .running import name_delivery
 from .tenants import TENANT, Call
@@ -68,17 +68,18 @@ class Channel(virtual.Channel):
 
     # ---- publishing ----
 
-    def basic_publish(self, message: Envelope, exchange: str, routing_key: str, **_: Any) -> None:
+    def basic_publish(self, message: Envelope, exchange: str, routing_key: str, **given: Any) -> None:
         call = sending(message)
         if call is not None:
             stop_declaring(call.app)
             exchange, routing_key = destination(call, exchange, routing_key)
         self._inplace_augment_message(message, exchange, routing_key)
         try:
-            if exchange:
-                self._route(message, exchange, routing_key, call)
-            else:
-                store(self.options, routing_key, message, call)
+            with within_timeout(given):
+                if exchange:
+                    self._route(message, exchange, routing_key, call)
+                else:
+                    store(self.options, routing_key, message, call)
         except FairleadError as error:
             raise translate(error) from None
 

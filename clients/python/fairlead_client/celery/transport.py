@@ -17,6 +17,7 @@ from .errors import Unavailable, translated
 from .inbox import Inbox
 from .listeners import Listener
 from .options import DRIVER, Options
+from .outgoing import publish_arguments, within_timeout
 
 
 class Transport(virtual.Transport):
@@ -59,7 +60,7 @@ class Transport(virtual.Transport):
         return {}
 
     def establish_connection(self) -> Any:
-        with translated():
+        with translated(), within_timeout(publish_arguments()):
             shared(self.options.socket).call("GET", "/v1/status")
         self._pid = os.getpid()
         return super().establish_connection()

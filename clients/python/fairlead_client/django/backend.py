@@ -10,8 +10,9 @@ import time
 from collections.abc import Mapping, Sequence
 from contextlib import AbstractContextManager
 from functools import cache, cached_property, partial
-from typing import Any
+from typing import Any, Callable
 
+from asgiref.sync import sync_to_async
 from django.db import transaction
 from django.tasks import DEFAULT_TASK_QUEUE_NAME, Task, TaskResult
 from django.tasks.backends.base import BaseTaskBackend
@@ -22,8 +23,10 @@ from django.utils.crypto import get_random_string
 
 from ..adapter import locks, tenants
 from ..adapter.queues import MAX_NAME, Queue
+from ..aio import in_thread
 from ..errors import FairleadError
 from ..lookup import job
+from ..outages import pause
 from ..values import Name
 from . import options, plans, results
 from .checks import check_settings
@@ -83,6 +86,9 @@ class Backend(BaseTaskBackend):
             store()
         return result
 
+    async def aenqueue(self, task: Task, args: Sequence[Any], kwargs: Mapping[str, Any]) -> TaskResult:
+        return await _in_sync_thread(partial(self.enqueue, task=task, args=args, kwargs=kwargs))
+
     def _lock_of(self, task: Task, args: Sequence[Any], kwargs: Mapping[str, Any]) -> locks.Lock:
         """Ask the ``lock`` callable, once for each task. What it raises reaches the caller, and nothing is enqueued."""
         answer = self.config.lock(task.module_path, args, kwargs) if self.config.lock else None
@@ -111,9 +117,8 @@ class Backend(BaseTaskBackend):
                 break
             except FairleadError as error:
                 unknown = error if error.code == "outcome_unknown" else unknown
-                if not is_temporary(error) or time.monotonic() >= end:
+                if not is_temporary(error) or time.monotonic() >= end or not pause(RETRY_PAUSE):
                     raise (unknown or error) from None  # a later refusal does not prove that nothing was stored
-            time.sleep(RETRY_PAUSE)
         results.update(result, enqueued_at=results.local(envelope.enqueued_at))
         task_enqueued.send(type(self), task_result=result)
 
@@ -129,6 +134,14 @@ class Backend(BaseTaskBackend):
                 raise TaskResultDoesNotExist(error.message) from None
             raise
         return results.of_job(found, self)
+
+    async def aget_result(self, result_id: str) -> TaskResult:
+        return await _in_sync_thread(partial(self.get_result, result_id=result_id))
+
+
+async def _in_sync_thread(call: Callable[[], TaskResult]) -> TaskResult:
+    """Await a call in the thread that Django would use. Once cancelled, it is not repeated, and so frees that thread."""
+    return await in_thread(call, lambda run: sync_to_async(run, thread_sensitive=True)())
 
 
 def is_temporary(error: FairleadError) -> bool:
