@@ -23,7 +23,7 @@ func (w *worker) keepSession(ctx context.Context) {
 		pause = 0
 		w.post(func() {
 			w.recordAgentResult(nil)
-			w.session = s
+			w.session, w.agentDrained, w.agentStopped = s, false, false
 			w.sessions++
 			w.announceStop(ctx)
 			// Extend all leases now, because this may not be the agent that delivered the running jobs.
@@ -43,15 +43,18 @@ func (w *worker) announceStop(ctx context.Context) {
 	}
 }
 
-// readSession passes a session's revocation events to the worker's loop until the session ends.
+// readSession passes a session's events to the worker's loop until the session ends.
 func (w *worker) readSession(s *Session) {
 	for {
 		e, err := s.Next()
 		if err != nil {
 			return // the next request will report the cause
 		}
-		if e.Event == "revoked" {
+		switch e.Event {
+		case "revoked":
 			w.post(func() { w.revoke(e.Token, e.Reason) })
+		case "draining":
+			w.post(func() { w.agentDrained = true })
 		}
 	}
 }

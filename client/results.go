@@ -34,6 +34,9 @@ func (w *worker) finishJob(j *job) {
 		delete(w.abandoned, j)
 	}
 	switch {
+	case j.cutOff:
+		delete(w.held, j.Token)
+		return
 	case j.ignoreAck:
 		j.result = api.Settlement{Token: j.Token, Result: api.Nack, Reason: "revoked: " + j.revoked, Cost: j.result.Cost}
 	case j.result.Result == api.Ack: // an ack can still count after a revocation

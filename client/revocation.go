@@ -17,6 +17,9 @@ const (
 	// minOutage is the minimum time without an agent after which the worker treats its running jobs as lost. It equals
 	// the default ack_wait, after which the leader redelivers the jobs of a silent agent.
 	minOutage = 30 * time.Second
+	// restartWait is how long a stopping worker waits for the successor of a drained agent. The successor has ten
+	// seconds, and the worker needs one more attempt to find it.
+	restartWait = 10*time.Second + maxBackoff
 )
 
 // revoke cancels the context of the running job with this token, because the job was taken away from the worker. If the
@@ -127,6 +130,14 @@ func (w *worker) handleSessionEnd() {
 		return
 	}
 	last := w.sessions
+	if w.agentDrained {
+		w.after(restartWait, func() {
+			if w.sessions == last {
+				w.agentStopped = true
+				w.cutOffJobs()
+			}
+		})
+	}
 	w.after(w.longestOutage(), func() {
 		if w.sessions != last {
 			return
@@ -136,4 +147,19 @@ func (w *worker) handleSessionEnd() {
 			w.revoke(token, api.RevokedExpired)
 		}
 	})
+}
+
+// cutOffJobs revokes the running jobs if the worker is stopping and its agent has stopped, so that the handlers can save
+// their state before a supervisor kills them. These jobs get no result: a later agent would count a failure as an
+// attempt, but it excuses a job that a stop has cut off.
+func (w *worker) cutOffJobs() {
+	if !w.toldToStop || !w.agentStopped {
+		return
+	}
+	for token, j := range w.held {
+		if j.running && j.revoked == "" {
+			j.cutOff = true
+			w.revoke(token, api.RevokedExpired)
+		}
+	}
 }

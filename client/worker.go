@@ -51,6 +51,7 @@ type job struct {
 	revoked      string      // why the job was revoked; "" if it was not
 	timedOut     bool        // the handler has run past the job's time limit
 	ignoreAck    bool        // the result becomes a nack: the handler was stopped, maybe without the agent's knowledge
+	cutOff       bool        // the worker has revoked it at a stop, and sends no result; see cutOffJobs
 	extendedAt   time.Time   // when the lease was granted or last extended
 	timeoutTimer *time.Timer // enforces the time limit, or abandons the handler; nil if neither is due
 	report       report
@@ -118,6 +119,8 @@ type worker struct {
 	empty            emptiness
 	earlyRevocations map[string]string // reasons by token, for jobs whose pull response may still arrive
 	stopping         bool
+	agentDrained     bool // the agent of the latest session has announced its stop
+	agentStopped     bool // no other agent has followed that one within restartWait
 	toldToStop       bool // stopCtx has ended, so revoked handlers are abandoned
 	err              error
 }
@@ -198,6 +201,7 @@ func (w *worker) run(ctx context.Context) error {
 		case <-toldToStop:
 			toldToStop = nil
 			w.abandonRevokedLater()
+			w.cutOffJobs()
 		case <-giveUp:
 			return errors.Join(w.err, fmt.Errorf("%w: %d", ErrUntold, len(w.held)-len(w.abandoned)))
 		}

@@ -9,6 +9,7 @@ class Job {
   revoked = ''; // why
   revokedAt = Infinity;
   void = false; // an ack must not count: the handler was told to stop, and the agent may not know that
+  cutOff = false; // its settlement is not sent: a later agent would count a failure, but excuses a job that a stop has cut off
   alone = false; // the agent refused a list with its settlement
   progress = undefined; // as JSON
   progressed = false; // since it was last sent

@@ -6,6 +6,7 @@ const { FairleadError } = require('./errors.js');
 
 const LIMIT_SLACK = 250; // ms past a time limit in which the agent's own revocation is expected
 const MIN_ABSENCE = 30_000; // ms without an agent until jobs are presumed lost: the default ack_wait, after which a leader hands them out again
+const RESTART_WAIT = 10_200; // ms that a stopping worker waits for the successor of a drained agent: 10 s, and one more attempt to find it
 const MIN_PROBE = 3000; // ms that the handlers' thread has, at least, to answer a probe
 const STALL = 500; // ms without an answer to a ping after which the agent hears that the thread is blocked
 
@@ -16,6 +17,7 @@ class Watchdog {
   pingedAt = Infinity; // likewise
   awaySince = Infinity; // the end of the last session, until the next one
   stoppingSince = Infinity;
+  drained = false; // the agent of the latest session has announced its stop
 
   /**
    * @param {number} concurrency
@@ -34,6 +36,12 @@ class Watchdog {
     if (now > job.limit + LIMIT_SLACK) return 'timeout';
     return now > this.awaySince + Math.max(job.lease, MIN_ABSENCE) ? 'expired' : undefined;
   }
+
+  /**
+   * Reports whether a job must be revoked because both the worker and its agent stop, so that its handler can save its state in time.
+   * @type {(job: Job, now: number) => boolean}
+   */
+  cutsOff(job, now) { return this.stoppingSince < Infinity && this.drained && now > this.awaySince + RESTART_WAIT && !job.revoked; }
 
   /**
    * Abandons a running handler whose grace has just run out, and reports whether it has. The grace begins at the time limit, or when a

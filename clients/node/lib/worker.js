@@ -88,7 +88,8 @@ class Worker {
     this.running--;
     this.earlier.delete(job);
     this.watchdog.abandoned.delete(job);
-    this.ended.add(job);
+    if (job.cutOff) this.settled(job, 'expired');
+    else this.ended.add(job);
     this.later();
   }
 
@@ -166,6 +167,10 @@ class Worker {
     if (this.watchdog.pings(running, now)) this.port.postMessage(['ping']);
     if (running.length > 0 && this.watchdog.stalls(now) && !this.reporting) this.report('blocked');
     for (const job of running) {
+      if (this.watchdog.cutsOff(job, now)) {
+        job.cutOff = true;
+        this.revoke(job.token, 'expired');
+      }
       const overdue = this.watchdog.overdue(job, now);
       if (overdue) {
         job.void = true;
@@ -230,8 +235,10 @@ class Worker {
   hear({ session, event, token, reason }) {
     this.collect();
     if (event === 'revoked') this.revoke(token, reason);
+    if (event === 'draining') this.watchdog.drained = true;
     if (!session) return;
     this.session = session;
+    this.watchdog.drained = false;
     this.earlier = new Set([...this.held.values()].filter((job) => !job.settlement));
     this.watchdog.awaySince = Infinity;
     this.suffered = false;

@@ -158,6 +158,9 @@ class _RemoteEngine:
     def reserve(self, slots: int) -> None:
         self._channel.send("reserve", slots)
 
+    def allow_cut_off(self, token: str) -> None:
+        self._channel.send("allow_cut_off", token)
+
     def alive(self) -> None:
         self._channel.send("alive")
 

@@ -225,7 +225,7 @@ class Engine:
         with self._changed:
             self._running += len(got)
             for delivery, _ in got:
-                self._held[delivery["token"]] = Held(delivery, lease, left, now)
+                self._held[delivery["token"]] = Held(delivery, lease, left, now, may_cut_off=self._settings.cuts_off)
                 if delivery["queue"] not in self._settlers:
                     self._settlers[delivery["queue"]] = queue.SimpleQueue()
                     self._spawn(self._settle, self._settlers[delivery["queue"]])
@@ -250,6 +250,9 @@ class Engine:
             self._watchdog.abandoned.pop(held.token, None)
             if self._stop.is_set():
                 self._changed.notify_all()
+            if held.cut_off:
+                del self._held[held.token]
+                return
         if held.void and settlement["result"] != "nack":
             cost = {"cost": settlement["cost"]} if "cost" in settlement else {}
             settlement = {"token": held.token, "result": "nack", "reason": f"revoked: {held.revoked}", **cost}
@@ -267,6 +270,11 @@ class Engine:
         with self._changed:
             self._reserved = slots
             self._changed.notify_all()
+
+    def allow_cut_off(self, token: str) -> None:
+        with self._changed:
+            if held := self._held.get(token):
+                held.may_cut_off = True
 
     def alive(self) -> None:
         with self._changed:
@@ -387,6 +395,9 @@ class Engine:
                     self._host.kill(self._watchdog.names())
 
     def _check(self, held: Held, now: float) -> None:
+        if self._watchdog.cuts_off(held, now):
+            held.cut_off = True
+            self._revoke(held.token, "expired")
         if reason := self._watchdog.overdue(held, now):
             held.void = True
             self._revoke(held.token, reason)
@@ -417,6 +428,8 @@ class Engine:
                         self._open(event["session"])
                     elif event["event"] == "revoked":
                         self._revoke(event["token"], event["reason"])
+                    elif event["event"] == "draining":
+                        self._watchdog.drained = True
             except FairleadError as raised:
                 if self._final(raised):
                     return
@@ -433,7 +446,7 @@ class Engine:
         with self._changed:
             self._session = session
             self._earlier = {token for token, held in self._held.items() if held.running}
-            self._watchdog.away_since = math.inf
+            self._watchdog.away_since, self._watchdog.drained = math.inf, False
             for held in self._held.values():
                 held.extend_at = 0
             self._changed.notify_all()

@@ -33,6 +33,7 @@ class Settings(NamedTuple):
     pid: int = 0  #: of the worker, because the engine may run in a helper process
     cancel_grace: float = 0  #: how long the handlers' side waits before it interrupts a cancelled job
     reserved: int = 0  #: slots that another engine's jobs hold at the start; see Listener.reserve
+    cuts_off: bool = True  #: a stop ends the worker, so it may cut off any job; otherwise see Listener.allow_cut_off
 
     def session_headers(self) -> dict[str, str]:
         """Tell the agent which process the session belongs to."""
@@ -74,6 +75,9 @@ class Listener(Protocol):
     def reserve(self, slots: int) -> None:
         """Leave so many slots to the jobs of other engines, which share the handlers."""
 
+    def allow_cut_off(self, token: str) -> None:
+        """Let the stop revoke a job if the agent stops too."""
+
     def alive(self) -> None:
         """Answer a probe."""
 
@@ -81,9 +85,9 @@ class Listener(Protocol):
 class Held:
     """A job in hand, and its lease. Times are of the monotonic clock."""
 
-    __slots__ = ("delivery", "extend_at", "lease", "limit", "progress", "revoked", "revoked_at", "running", "token", "void")
+    __slots__ = ("cut_off", "delivery", "extend_at", "lease", "limit", "may_cut_off", "progress", "revoked", "revoked_at", "running", "token", "void")
 
-    def __init__(self, delivery: dict[str, Any], lease: float, left: float, now: float) -> None:
+    def __init__(self, delivery: dict[str, Any], lease: float, left: float, now: float, *, may_cut_off: bool) -> None:
         self.delivery = delivery
         self.token: str = delivery["token"]
         self.lease = lease
@@ -93,6 +97,8 @@ class Held:
         self.revoked = ""  # why
         self.revoked_at = math.inf
         self.void = False  # an ack must not count: the handler was told to stop, and the agent may not know that
+        self.may_cut_off = may_cut_off
+        self.cut_off = False  # it gets no settlement: a later agent would count a failure, but excuses a job that a stop has cut off
         self.progress = ""
 
     def __repr__(self) -> str:

@@ -13,6 +13,9 @@ LIMIT_SLACK = 0.25
 MIN_ABSENCE = 30.0
 """The least seconds without an agent after which jobs are presumed lost: the default ack_wait, after which a leader hands them out again."""
 
+RESTART_WAIT = 11.0
+"""Seconds that a stopping worker waits for the successor of a drained agent: ten, and the longest pause until the next attempt to find it."""
+
 MIN_PROBE = 3.0
 """The least seconds that a process has to answer a probe."""
 
@@ -32,6 +35,7 @@ class Watchdog:
         self.probed_at = math.inf  # of the probe that is still unanswered
         self.pinged_at = math.inf  # of the routine probe that is still unanswered
         self.away_since = math.inf  # the end of the last session, until the next one
+        self.drained = False  # the agent of the latest session has announced its stop
 
     def overdue(self, held: Held, now: float) -> str:
         """Return why a running job must be revoked although the agent has not said so, or ""."""
@@ -40,6 +44,11 @@ class Watchdog:
         if now > self.away_since + max(held.lease, MIN_ABSENCE):
             return "expired"
         return ""
+
+    def cuts_off(self, held: Held, now: float) -> bool:
+        """Report whether a job must be revoked because both the worker and its agent stop, so that its handler can save its state in time."""
+        both_stop = self.stopping_since < math.inf and self.drained and now > self.away_since + RESTART_WAIT
+        return both_stop and held.may_cut_off and not held.revoked
 
     def abandons(self, held: Held, now: float) -> bool:
         """Abandon a running handler whose grace has just run out, and report whether it has."""

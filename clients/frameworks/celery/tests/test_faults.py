@@ -226,3 +226,45 @@ class NoAgent(World):
         self.addCleanup(self.start_agent)
         self.open("alone")
         self.assertEqual(worker.stop(), 0)
+
+    def test_the_timeout_of_a_send_ends_its_wait(self):
+        self.worker("-c 1")
+        parent = self.send("early", "impatient", gate="away", child={"args": ["unsent"], "timeout": 0.1})
+        self.starts(1, "impatient")
+        self.assertEqual(self.agent.stop(), 0)
+        self.addCleanup(self.start_agent)
+        self.open("away")
+        until("the send fails", parent.failed)
+        self.assertIn("no_agent", repr(parent.result) + parent.traceback)
+
+
+class JointStop(World):
+    capsules = [{"name": "celery", "queues": ["celery"], "lease": "10m"}]
+
+    @long
+    def test_only_a_task_with_late_acks_is_cut_off(self):
+        # The first worker's consumer only restarts, which is no stop.
+        staying = self.worker("-c 1")
+        results = [self.send("late", "staying", {"ignore_result": True}, gate="back")]
+        self.starts(1, "staying")
+        stopping = [self.worker("-c 2")]
+        results.append(self.send("early", "early", {"ignore_result": True}, gate="back"))
+        self.send("late", "forked", gate="never")
+        self.starts(3)
+        stopping.append(self.worker("-P threads -c 1"))
+        self.send("late", "threaded", gate="never")
+        self.starts(4)
+        self.app.control.broadcast("lose_connection", destination=["w0@test"])
+        staying.says("Connection to broker lost")
+        for worker in stopping:
+            worker.process.terminate()
+        self.agent.stop()
+        for worker in stopping:
+            worker.says("is abandoned, because the worker is stopping")
+        self.start_agent()
+        self.open("back")
+        self.assertEqual([worker.wait() for worker in stopping], [0, 0])
+        self.assertEqual([(job.state, job.attempt) for job in map(self.ended, results)], [("done", 1)] * 2)
+        self.open("never")
+        self.drained()
+        self.assertEqual(Counter(self.starts()), {"staying": 1, "early": 1, "forked": 2, "threaded": 2})

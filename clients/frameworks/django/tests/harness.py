@@ -46,13 +46,13 @@ class Case(unittest.TestCase):
         self.addCleanup(process.kill)
         return process
 
-    def agent(self, default=QUEUE, mail=QUEUE):
+    def agent(self, default=QUEUE, mail=QUEUE, more=""):
         """Start an agent with these settings of its queues. Started again, it has its jobs."""
         queues = [f"{{name: {name}, {lines}}}" for name, lines in (("default", default), ("shop-mail", mail)) if lines is not None]
         file = self.folder / "fairlead.yaml"
         file.write_text(
             f"agent: {{id: pod-1}}\nnats: {{embedded: {{store_dir: {self.folder}/data}}}}\n"
-            f"listen: {{socket: {self.folder}/agent.sock, probes_http: '', dashboard_http: ''}}\nqueues: [{', '.join(queues)}]\n"
+            f"listen: {{socket: {self.folder}/agent.sock, probes_http: '', dashboard_http: ''}}\nqueues: [{', '.join(queues)}]\n{more}"
         )
         process = self.spawn(["fairlead", "run", "--config", file], "agent.log")
         self.until(lambda: list(jobs("default")) is not None, "the agent serves")

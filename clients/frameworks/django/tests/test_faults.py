@@ -6,10 +6,11 @@ import shutil
 import signal
 import subprocess
 import tempfile
+import unittest
 from collections import Counter
 from importlib.util import find_spec
 
-from harness import QUEUE, Case, backend, unavailable
+from harness import PATIENCE, QUEUE, Case, backend, unavailable
 from django.test import override_settings
 from shop import tasks
 
@@ -61,9 +62,25 @@ class TestKills(Case):
 
 class TestRestart(Case):
     def test_a_task_enqueues_across_a_restart_and_runs_once(self):
+        self.enqueue_across_a_restart(tasks.gated_parent, enqueue_timeout=0)
+
+    def test_a_cancelled_enqueue_is_not_repeated(self):
+        self.enqueue_across_a_restart(tasks.impatient_parent, enqueue_timeout=PATIENCE)
+
+    @unittest.skipUnless(os.environ.get("LONG_TESTS"), "set LONG_TESTS=1")
+    def test_a_task_is_told_when_its_worker_and_its_agent_stop(self):
+        agent = self.agent(more="capsules: [{name: default, queues: [default], lease: 10m}]\n")
+        worker = self.worker("--queue", "default")
+        tasks.saving.enqueue()
+        self.until(self.notes, "the task has started")
+        worker.terminate()
+        agent.terminate()
+        self.assertEqual((worker.wait(PATIENCE), self.notes()), (0, ["started", "saved"]))
+
+    def enqueue_across_a_restart(self, parent, **options):
         agent = self.agent()
-        self.worker(TASKS=backend(enqueue_timeout=0))
-        result = tasks.gated_parent.enqueue()
+        self.worker(TASKS=backend(**options))
+        result = parent.enqueue()
         self.until(self.notes, "the task has started")
         agent.kill()
         agent.wait()
@@ -71,7 +88,7 @@ class TestRestart(Case):
         self.until(lambda: "enqueues" in self.notes(), "the task enqueues")
         self.agent()
         self.assertEqual(self.finished(result).status, "SUCCESSFUL")
-        self.until(lambda: len(list(jobs("default", state="done"))) == 2, "the child is done")
+        self.until(lambda: len(list(jobs("default", state="done"))) >= 2 and "child" in self.notes(), "the child is done")
         self.assertEqual(self.notes(), ["started", "enqueues", "child"])
 
 

@@ -100,6 +100,11 @@ class Attempt:
         reason = self._job.message.revoked_reason
         return self.started and bool(reason) and (reason in ("cancelled", "timeout") or bool(self._request.task.acks_late))
 
+    def expect_shutdown(self) -> None:
+        """Let a stop of the agent revoke a task that may run again. Any other task keeps its job, so that a late agent still gets its result."""
+        if self._request.task.acks_late:
+            self._job.allow_cut_off()
+
     def report_stuck(self) -> None:
         log.error("Task %s ignores its revocation and is abandoned, because the worker is stopping", self._request.humaninfo())
         if not self._pool.uses_semaphore:  # else it runs in another process

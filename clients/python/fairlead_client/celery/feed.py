@@ -58,6 +58,10 @@ class Job:
         if settlement := skipped(self.message, self._received):
             self.feed.settle(settlement)
 
+    def allow_cut_off(self) -> None:
+        """Have the job revoked if the agent stops too. Call it only while the worker is shutting down."""
+        self.feed._listener.allow_cut_off(self.message.token)
+
     def give_back(self, reason: str, delay: float = SOON, **fields: object) -> None:
         """Return a job that has not started, without using an attempt."""
         self.settle("snooze", delay=spelled(delay), cost=0, reason=reason, **fields)
@@ -83,7 +87,8 @@ class Feed(Crew):
         for feed in earlier:
             feed._successor = self
         # No task is ever abandoned: Celery's pool decides what becomes of one that does not end.
-        settings = Settings(demand.capsule, demand.slots, None, configured(socket), math.inf, engine.HANG_UP, engine.FLUSH)
+        # A feed also stops while its worker goes on, so that stop cuts off no task by itself.
+        settings = Settings(demand.capsule, demand.slots, None, configured(socket), math.inf, engine.HANG_UP, engine.FLUSH, cuts_off=False)
         self._driver = Driver(settings._replace(preferred=demand.preferred, reserved=self._reserved()), self, self._stop, helper=demand.helper)
         self._thread = threading.Thread(target=self._run, name=f"fairlead-{demand.capsule}", daemon=True)
         self._thread.start()

@@ -62,6 +62,7 @@ class StuckTasks:
             now = time.monotonic()
             left = [attempt for attempt in self._attempts() if attempt.submitted or attempt.opaque]
             for attempt in left:
+                attempt.expect_shutdown()
                 if attempt not in abandoned and attempt.is_dispensable() and now >= since.setdefault(attempt, now) + GRACE:
                     abandoned.add(attempt)
                     attempt.report_stuck()

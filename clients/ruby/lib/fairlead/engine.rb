@@ -73,6 +73,8 @@ module Fairlead
       @state.change do
         held = @state.held.fetch(settlement[:token])
         held.running = false
+        next @state.held.delete(held.token) if held.cut_off
+
         @settlers[held.queue].add(held.final(settlement)) unless @state.over?
       end
     end

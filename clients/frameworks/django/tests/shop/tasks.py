@@ -4,6 +4,7 @@ import asyncio
 import json
 import os
 import time
+from contextlib import suppress
 from pathlib import Path
 
 from asgiref.sync import sync_to_async
@@ -60,6 +61,23 @@ def gated_parent():
     gated.call("started")
     note("ran", "enqueues")
     echo.enqueue("child")
+
+
+@task
+async def impatient_parent():
+    """Give up on a child while the agent is away. The next enqueue runs in the same thread, and so comes after any repeat."""
+    await sync_to_async(gated.call)("started")
+    with suppress(TimeoutError):
+        await asyncio.wait_for(echo.aenqueue("cancelled"), 0.2)
+    note("ran", "enqueues")
+    await echo.aenqueue("child")
+
+
+@task
+def saving():
+    note("ran", "started")
+    current_message().revoked.wait()
+    note("ran", "saved")
 
 
 @task

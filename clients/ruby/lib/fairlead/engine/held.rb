@@ -15,6 +15,9 @@ module Fairlead
       # Set when an ack must not count: the handler was told to stop, and the agent may not know that.
       attr_writer :void
 
+      # Set when the job gets no settlement: a later agent would count a failure, but excuses a job that a stop has cut off.
+      attr_accessor :cut_off
+
       # +lease+ is the worker's own setting, or nil. +session+ is the id of the session that has pulled the job.
       def initialize(delivery, lease, session)
         @session = session

@@ -40,6 +40,7 @@ module Fairlead
 
           opened(event["session"]) if event["session"]
           @state.revoke(event["token"], event["reason"]) if event["event"] == "revoked"
+          @state.change { @state.drained = true } if event["event"] == "draining"
         end
         "the agent is gone"
       rescue Error => e
@@ -54,6 +55,7 @@ module Fairlead
           @state.log(:warn, "#{@settings.capsule}: the agent is back") if @state.away_since
           @state.session = id
           @state.away_since = nil
+          @state.drained = false
           @state.held.each_value { |job| job.extend_at = 0.0 }
         end
         @reporter.stopping(id) if @state.stopping?

@@ -16,6 +16,9 @@ module Fairlead
       # The open session's id, or nil, and since when there has been none.
       attr_accessor :session, :away_since
 
+      # Whether the agent of the latest session has announced its stop.
+      attr_accessor :drained
+
       # When the worker's process was sent a probe that it has not answered yet: after a handler was abandoned, and as a routine.
       attr_accessor :probed_at, :pinged_at
 
@@ -29,7 +32,7 @@ module Fairlead
         @changed = @lock.new_cond
         @held = {}
         @early = {} # revocations that may have overtaken the answer to the pull
-        @stopping = @over = @stalled = false
+        @stopping = @over = @stalled = @drained = false
       end
 
       def stopping? = @stopping

@@ -8,6 +8,7 @@ module Fairlead
     class Watchdog
       TICK = 0.25
       MIN_ABSENCE = 30.0 # the least seconds without an agent after which jobs are presumed lost: the default ack_wait
+      RESTART_WAIT = 11.0 # seconds that a stopping worker waits for the successor of a drained agent: ten, and one more attempt to find it
       MIN_PROBE = 3.0 # the least seconds that the worker's process has to answer a probe
       STALL = 0.5 # seconds without an answer after which the agent hears that the process is blocked
 
@@ -53,11 +54,20 @@ module Fairlead
       end
 
       def check(job, now)
+        cut_off(job) if !job.revoked && both_stop?(now)
         if (reason = overdue(job, now))
           job.void = true
           @state.revoke(job.token, reason)
         end
         abandon(job, now) if job.revoked && !job.abandoned && now >= grace_begins(job) + @settings.abandon_after
+      end
+
+      def both_stop?(now) = @state.stopping? && @state.drained && !@state.away_since.nil? && now > @state.away_since + RESTART_WAIT
+
+      # Lets the handler save its state before a supervisor kills the worker.
+      def cut_off(job)
+        job.cut_off = true
+        @state.revoke(job.token, "expired")
       end
 
       # Returns the job's time limit, or since when a stopping worker has been waiting for a job that is no longer its own.
