@@ -2,6 +2,7 @@ package socket
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/internal/core/adhoc"
@@ -18,15 +19,28 @@ func (x *exchange) findCapsule() (*config.Capsule, error) {
 	}
 	i := slices.IndexFunc(all, func(c config.Capsule) bool { return c.Name == name })
 	if i < 0 {
-		hint := "fairlead status lists this agent's capsules"
-		for _, c := range all {
-			if slices.Contains(c.Queues, name) {
-				hint = "the queue with this name is in capsule " + c.Name
-			}
-		}
-		return nil, newError(api.CodeUnknownCapsule, "there is no capsule %.64q: %s", name, hint)
+		return nil, unknownCapsule(name, all)
 	}
 	return &all[i], x.authorizePull(&all[i])
+}
+
+// unknownCapsule returns the error for a name that no capsule has. If it is a queue's name, the error lists all capsules
+// of that queue.
+func unknownCapsule(name string, all []config.Capsule) *api.Error {
+	var serving []string
+	for _, c := range all {
+		if slices.Contains(c.Queues, name) {
+			serving = append(serving, c.Name)
+		}
+	}
+	hint := "fairlead status lists this agent's capsules"
+	switch last := len(serving) - 1; {
+	case last == 0:
+		hint = "the queue with this name is in capsule " + serving[0]
+	case last > 0:
+		hint = "the queue with this name is in capsules " + strings.Join(serving[:last], ", ") + " and " + serving[last]
+	}
+	return newError(api.CodeUnknownCapsule, "there is no capsule %.64q: %s", name, hint)
 }
 
 // findAdHocCapsule returns the settings for a pull whose path lists queues instead of naming a configured capsule (a
