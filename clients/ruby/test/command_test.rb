@@ -109,6 +109,15 @@ class CommandTest < Minitest::Test
     assert_equal 1, start("-r", APP, "-q", "default").await_output("READY=1").stop.scan("NOTIFY_SOCKET=#{@folder}/none").size
   end
 
+  def test_check_takes_a_capsule
+    @env.merge!(Agent.new(default: {}).env)
+    check = ->(*flags) { start("-r", APP, "--check", *flags) }
+
+    assert_includes check.call("-q", "default").finish(0), "the agent has the queues default"
+    %w[default queues:default].each { |name| assert_includes check.call("--capsule", name).finish(0), "the capsule #{name}, with the queues default" }
+    assert_includes check.call("--capsule", "spare").finish(78), 'the agent has no capsule "spare": use one of default'
+  end
+
   def test_bad_arguments_name_the_cause
     {
       [] => "run it in a Rails app", %w[-r none.rb] => "none.rb", %w[-c 0] => "1 or more", %w[-c many] => "-c many", %w[--nope] => "--nope",

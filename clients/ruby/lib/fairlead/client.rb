@@ -98,6 +98,17 @@ module Fairlead
       nil
     end
 
+    # Returns the names of a capsule's queues, or raises Error if the agent lacks the capsule. Unlike a pull, it takes no job.
+    def check_capsule(name)
+      return name.delete_prefix("queues:").split(",").map(&:strip).each { |queue| check(queue) } if name.start_with?("queues:")
+
+      capsules = pool.call("GET", "/v1/status").json["capsules"].to_h { |one| [one["name"], one["queues"].map { |queue| queue["name"] }] }
+      capsules.fetch(name) do
+        cure = "use one of #{capsules.keys.grep_v(/\Aqueues:/).join(", ")}, or add it to the capsules in the agent's configuration"
+        raise Error.new("unknown_capsule", "the agent has no capsule #{name.inspect}: #{cure}", status: 404)
+      end
+    end
+
     private
 
     def pool

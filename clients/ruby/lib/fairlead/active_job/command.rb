@@ -69,7 +69,7 @@ module Fairlead
             @concurrency_given = true
           end
           recurring_flags(flags)
-          flags.on("--check", "only check the app's settings, and that the agent has the queues") { @check_only = true }
+          flags.on("--check", "only check the app's settings, and that the agent has the queues or the capsule") { @check_only = true }
         end
       end
 
@@ -87,7 +87,6 @@ module Fairlead
         usage("--concurrency must be 1 or more") unless @options[:concurrency].positive?
         usage("--queue has an empty name") if @queues.include?(nil)
         usage("give --queue or --capsule, not both") if @options[:capsule] && !@queues.empty?
-        usage("--check works only with queues: leave --capsule out") if @options[:capsule] && @check_only
       end
 
       def usage(problem)
@@ -170,9 +169,10 @@ module Fairlead
       def serve(queues)
         worker = ActiveJob.worker(queues.keys.sort, **@options)
         check(queues)
+        found = @check_only && (@options[:capsule] ? check_capsule(@options[:capsule]) : "the queues #{queues.keys.sort.join(", ")}")
         @check_only ? @recurring&.preview : @recurring&.load
         @waiting = false
-        return Fairlead.logger.info("the agent has the queues #{queues.keys.sort.join(", ")}") if @check_only
+        return Fairlead.logger.info("the agent has #{found}") if @check_only
 
         check_database_pool
         Database.release_connections # those that the app took while it booted
@@ -192,6 +192,9 @@ module Fairlead
       rescue Error => e
         raise if @check_only || (e.final? && e.code != "forbidden") # a worker may be allowed to pull, but not to publish
       end
+
+      # Returns a description of the capsule, or raises Error if the agent lacks it.
+      def check_capsule(name) = "the capsule #{name}, with the queues #{Fairlead.client.check_capsule(name).join(", ")}"
 
       def refusal(name, users)
         Fairlead.client.check(Routing.queue(name))
