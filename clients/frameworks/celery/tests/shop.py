@@ -29,6 +29,8 @@ def make(settings):
     app.conf.update({"fairlead_tenant": "shop.tenant_of", **settings})
     if settings.get("everyone"):
         app.conf.task_queues = [Queue("celery"), Broadcast("everyone")]
+    if arguments := settings.get("consumer_arguments"):
+        app.conf.task_queues = [Queue(name, consumer_arguments=arguments) for name in ("celery", "other")]
     if name := settings.get("new_task"):
         app.task(name=name, shared=False)(deployed)
     if settings.get("note_deliveries"):

@@ -225,3 +225,58 @@ class Publishing(World):
                     with self.subTest(first=first, options=options):
                         result = app.send_task("add", [1, 2], connection=connection, **options)
                         self.assertEqual([name for name in ("celery", "feeds") for _ in self.jobs(result, name)], [queue])
+
+
+class FullQueue(World):
+    queues = {"celery": {"limits": {"max_messages": 2}}}
+
+    def test_a_refused_retry_waits_among_the_delayed_jobs(self):
+        results = [self.app.send_task("bare_retry") for _ in range(2)]
+        with self.assertRaisesRegex(Exception, "queue_full"):  # a new task is still refused
+            self.app.send_task("bare_retry")
+        self.worker("-c 1")
+        self.drained()
+        self.assertEqual([[job.state for job in self.jobs(result)] for result in results], [["done", "done"]] * 2)
+
+
+class Standby(World):
+    queues = {"celery": {}, "other": {}}
+    capsules = [
+        {"name": "main", "queues": ["celery"], "consumer_priority": 10},
+        {"name": "standby", "queues": ["celery"], "consumer_priority": 1},
+    ]
+
+    def capsule_of_a_task(self):
+        """Return the only capsule that runs a new task, and end that task."""
+        result = self.send("early", "held", gate=f"gate{self.started}")
+        [name] = until("it runs", lambda: [one["name"] for one in self.admin("GET", "/v1/status")["capsules"] if one["in_flight"]])
+        self.open(f"gate{self.started}")
+        self.assertEqual(self.ended(result).state, "done")
+        return name
+
+    def test_a_worker_uses_the_first_capsule_unless_it_names_one(self):
+        for options, capsule in [({}, "main"), ({"capsule": "standby"}, "standby")]:
+            worker = self.worker("-c 1", broker_transport_options=options)
+            self.assertEqual(self.capsule_of_a_task(), capsule)
+            self.assertEqual((worker.stop(), "no effect" in worker.said()), (0, False))
+
+    def test_a_capsule_must_have_the_queues_of_its_worker(self):
+        for capsule, queues, cause in [
+            ("spare", "celery", "the agent has no capsule 'spare': use one of main, standby"),
+            ("standby", "celery,other", "capsule standby has the queues celery, but this worker consumes celery, other"),
+            (7, "celery", "['capsule'] is 7"),
+        ]:
+            worker = self.celery("worker", "-Q", queues, broker_transport_options={"capsule": capsule})
+            self.assertNotEqual(worker.says(cause).wait(), 0)
+
+    def test_remote_control_can_add_a_queue(self):
+        worker = self.worker("-c 1", broker_transport_options={"capsule": "standby"})
+        self.app.control.add_consumer("other")
+        self.assertEqual(self.send("early", "added", {"queue": "other"}).get(PATIENCE), "added")
+        self.assertEqual(worker.said().count("['capsule'] is ignored for now"), 1)
+
+    def test_a_consumer_priority_of_rabbitmq_is_one_warning(self):
+        said = self.worker("-c 1", consumer_arguments={"x-priority": 5, "x-stream-offset": 1}).said()
+        [warning] = [line for line in said.splitlines() if "x-priority" in line]
+        self.assertRegex(warning, r"celery, other.*consumer_priority.*\['capsule'\]")
+        self.assertIn("arguments of queue other have no effect on Fairlead: x-stream-offset.", said)

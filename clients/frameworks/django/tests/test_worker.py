@@ -11,6 +11,8 @@ from fairlead_client import RetryAfter, cancel, job, jobs, publish
 from fairlead_client.connection import shared
 from fairlead_client.django import Backend, acting_for
 
+STANDBY = "capsules: [{name: main, queues: [shop-mail], consumer_priority: 10}, {name: standby, queues: [shop-mail], consumer_priority: 1}]\n"
+
 
 class TestOrder(Case):
     def ran(self, count):
@@ -58,6 +60,28 @@ class TestOrder(Case):
         self.worker("--queue", "shop.mail")
         self.finished(mail.enqueue("mail"))
         self.assertEqual(tasks.echo.get_result(left.id).status, "READY")
+
+    def test_a_worker_uses_the_first_capsule_unless_it_names_one(self):
+        def running():
+            return [capsule["name"] for capsule in json.loads(shared(None).call("GET", "/v1/status"))["capsules"] if capsule["in_flight"]]
+
+        self.agent(more=STANDBY)
+        for flags, capsule in [(["--queue", "shop.mail"], "main"), (["--capsule", "standby"], "standby")]:
+            worker, result = self.worker(*flags), tasks.gated.using(queue_name="shop.mail").enqueue(1, capsule)
+            self.assertEqual(self.until(running, "the task runs"), [capsule])
+            self.open(capsule)
+            worker.terminate()
+            self.assertEqual((self.finished(result).status, worker.wait()), ("SUCCESSFUL", 0))
+
+    def test_a_capsule_that_cannot_be_served_says_why(self):
+        self.agent(more=STANDBY)
+        for flags, settings, cause in [
+            (["--capsule", "spare"], {}, "the agent has no capsule 'spare': use one of main, standby"),
+            (["--capsule", "standby", "--queue", "default"], {}, "give --queue or --capsule, not both"),
+            (["--capsule", "standby"], {"TASKS": backend(["default"])}, "capsule standby has the queue shop-mail: add it to TASKS['default']['QUEUES']"),
+        ]:
+            code, said = self.manage("fairlead_worker", *flags, **settings)
+            self.assertEqual((code, cause in said), (1, True), said)
 
     def test_the_concurrency_needs_no_capsule(self):
         self.agent()

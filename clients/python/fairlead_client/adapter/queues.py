@@ -76,6 +76,19 @@ class Queues:
         """Return the capsule that serves these queues in turns."""
         return "queues:" + ",".join(dict.fromkeys(map(self.name, names)))
 
+    def capsules(self) -> dict[str, list[str]]:
+        """Ask the agent for its configured capsules, and return the agent's names of their queues."""
+        listed = json.loads(shared(self._socket).call("GET", "/v1/status"))["capsules"]
+        return {one["name"]: [queue["name"] for queue in one["queues"]] for one in listed if not one["name"].startswith("queues:")}
+
+    def in_capsule(self, capsule: str) -> list[str]:
+        """Ask the agent for its names of a capsule's queues, or raise ``unknown_capsule``."""
+        capsules = self.capsules()
+        if capsule not in capsules:
+            cure = f"use one of {', '.join(capsules)}, or add it to the capsules in the agent's configuration"
+            raise FairleadError("unknown_capsule", f"the agent has no capsule {capsule!r}: {cure}", status=404)
+        return capsules[capsule]
+
     def check(self, names: Iterable[str]) -> list[Queue]:
         """Ask the agent for these queues. Raise one ``unknown_queue`` that names all that it lacks."""
         found, missing = [], []

@@ -4,7 +4,7 @@
 
 from __future__ import annotations
 
-import json
+import logging
 from contextlib import suppress
 from typing import Any, NoReturn
 from urllib.parse import unquote
@@ -13,9 +13,10 @@ from celery.backends.rpc import RPCBackend
 from celery.exceptions import ImproperlyConfigured
 
 from ..adapter.queues import Queues
-from ..connection import shared
 from ..errors import FairleadError
 from .feed import Demand
+
+log = logging.getLogger("fairlead_client")
 
 DRIVER = "fairlead"
 PRIORITY_ORDERS = ("redis", "rabbitmq")
@@ -35,6 +36,11 @@ class Options:
         self.zero_first: bool = order == "redis"
         self.order_strategy = client.transport_options.get("queue_order_strategy") or ORDER_STRATEGIES[0]
         self.strict: bool = self.order_strategy in ORDER_STRATEGIES[1:]  #: a queue waits while an earlier one has jobs
+        self.capsule = client.transport_options.get("capsule")  #: the one that consumers pull from; None leaves that to their queues
+        if self.capsule is not None and not (isinstance(self.capsule, str) and self.capsule):
+            raise ImproperlyConfigured(f"broker_transport_options['capsule'] is {self.capsule!r}: use the name of a capsule, or None")
+        self._capsule_queues: list[str] = []  # once the agent has said
+        self._warned = ""  # the latest mismatch that was logged
         self._obstacles: dict[frozenset[str], str] = {}
         try:
             self.queues = Queues(client.transport_options.get("queue_names"), "broker_transport_options['queue_names']", self.socket)
@@ -46,12 +52,34 @@ class Options:
 
         The agent serves a list of queues in turns. For a strict order, the consumer first asks for each queue but the last by itself.
         """
+        if self.capsule and self._fits_capsule(names):
+            return Demand(self.capsule, slots, helper)
         capsules = [self.queues.capsule([name]) for name in (sorted(names) if self.order_strategy == "sorted" else names)]
         preferred = tuple(dict.fromkeys(capsules))[:-1] if self.strict else ()
         with suppress(FairleadError):  # the feed waits for the agent, and reports a missing queue
             if preferred and self.order_obstacle(names):
                 preferred = ()
         return Demand(self.queues.capsule(names), slots, helper, preferred)
+
+    def capsule_mismatch(self, names: list[str]) -> str:
+        """Return how these queues differ from those of the named capsule, or "" if they do not. The agent is asked once."""
+        if not self.capsule:
+            return ""
+        self._capsule_queues = self._capsule_queues or self.queues.in_capsule(self.capsule)
+        consumed = sorted(set(map(self.queues.name, names)))
+        if consumed == sorted(self._capsule_queues):
+            return ""
+        return f"capsule {self.capsule} has the queues {', '.join(self._capsule_queues)}, but this worker consumes {', '.join(consumed)}"
+
+    def _fits_capsule(self, names: list[str]) -> bool:
+        """Remote control can change a worker's queues. The capsule would then deliver unwanted jobs, or leave a queue unserved."""
+        mismatch = ""
+        with suppress(FairleadError):  # the feed waits for the agent, and reports a missing capsule
+            mismatch = self.capsule_mismatch(names)
+        if mismatch and mismatch != self._warned:
+            log.warning("broker_transport_options['capsule'] is ignored for now: %s", mismatch)
+        self._warned = mismatch
+        return not mismatch
 
     def order_obstacle(self, names: list[str]) -> str:
         """Return why these queues must not be pulled one by one, or "" if they may. The agent is asked once."""
@@ -61,9 +89,9 @@ class Options:
         return self._obstacles.get(queues, "")
 
     def _find_obstacle(self, names: list[str], queues: frozenset[str]) -> str:
-        for capsule in json.loads(shared(self.socket).call("GET", "/v1/status"))["capsules"]:
-            if not capsule["name"].startswith("queues:") and queues == {queue["name"] for queue in capsule["queues"]}:
-                return f"capsule {capsule['name']} in the agent's configuration has exactly these queues, so its order and its limits apply"
+        for capsule, listed in self.queues.capsules().items():
+            if queues == set(listed) and (capsule == self.capsule or not self.capsule or self.capsule_mismatch(names)):
+                return f"capsule {capsule} in the agent's configuration has exactly these queues, so its order and its limits apply"
         for queue in map(self.queues.get, names):
             if queue.definition.get("single_active_consumer"):  # two capsules would compete for its lease
                 return f"queue {queue.name} has a single active consumer, so the agent's configuration needs a capsule of these queues with order: strict"

@@ -9,9 +9,9 @@ from .options import ORDER_STRATEGIES, Options
 
 DEFAULT_STRATEGY = "celery.worker.strategy:default"
 
-# The adapter reads the first three, and kombu reads the rest for every transport.
+# The adapter reads the first four, and kombu reads the rest for every transport.
 _USED_OPTIONS = {
-    "queue_names", "priority_order", "queue_order_strategy", "body_encoding", "deadletter_queue",
+    "queue_names", "priority_order", "queue_order_strategy", "capsule", "body_encoding", "deadletter_queue",
     "max_retries", "interval_start", "interval_step", "interval_max", "connect_retries_timeout", "errback", "callback",
 }  # fmt: skip
 _PREFIX_OPTIONS = ("global_keyprefix", "queue_name_prefix")
@@ -40,9 +40,14 @@ def of_options(given: dict[str, Any], options: Options, names: list[str]) -> Ite
 
 def of_arguments(given: dict[str, Any], queues: list[Any]) -> Iterator[str]:
     """Yield warnings about the arguments that kombu's queues have for RabbitMQ."""
+    if ranked := [queue.name for queue in queues if "x-priority" in (queue.consumer_arguments or ())]:
+        yield (
+            f"x-priority has no effect on Fairlead ({', '.join(ranked)}): for a standby, define two capsules with different consumer_priority "
+            "in the agent's configuration, and name each worker's in broker_transport_options['capsule']"
+        )
     for queue in queues:
         arguments = {name for name in ("expires", "message_ttl", "max_length", "max_length_bytes") if getattr(queue, name) is not None}
-        arguments.update(queue.queue_arguments or ())
+        arguments.update(queue.queue_arguments or (), set(queue.consumer_arguments or ()) - {"x-priority"})
         if ("x-max-priority" in arguments or queue.max_priority) and "priority_order" not in given:
             yield (
                 f"queue {queue.name} has x-max-priority, but priority 0 runs first, as on Redis: "

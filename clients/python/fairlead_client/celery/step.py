@@ -97,6 +97,8 @@ class Step(bootsteps.StartStopStep):
                 check_backend(app)
             with translated():
                 queues = self._channel.options.queues.check(names)
+                if mismatch := self._channel.options.capsule_mismatch(names):
+                    raise ImproperlyConfigured(f"{mismatch}: name the capsule's queues with -Q, or change broker_transport_options['capsule']")
                 of_options = list(startup.of_options(given, self._channel.options, names))
         except Unavailable:
             raise  # Celery connects again

@@ -34,6 +34,7 @@ class Command(BaseCommand):
             "-q", "--queue", action="append", dest="queues", metavar="NAME",
             help="A queue to serve. To serve several in turn, repeat the flag or use commas. Default: the backend's QUEUES.",
         )  # fmt: skip
+        parser.add_argument("--capsule", metavar="NAME", help="Serve this capsule (a list of queues in the agent's configuration) instead.")
         parser.add_argument("-c", "--concurrency", type=int, default=1, metavar="N", help="How many tasks run at once. Default: 1.")
         parser.add_argument("--processes", action="store_true", help="Run tasks in forked processes instead of threads.")
         parser.add_argument("--backend", default=DEFAULT_TASK_BACKEND_ALIAS, metavar="ALIAS", help="The entry of TASKS. Default: default.")
@@ -42,11 +43,14 @@ class Command(BaseCommand):
     def handle(self, *args: Any, **options: Any) -> None:
         try:
             backend = _backend(options["backend"])
-            names = _queue_names(backend, options["queues"])
-            capsule = backend.config.queue_names.capsule(names)
+            names, named = _queue_names(backend, options["queues"]), options["capsule"]
+            if named is not None and options["queues"]:
+                raise ValueError("give --queue or --capsule, not both")
+            capsule = backend.config.queue_names.capsule(names) if named is None else named
             if options["concurrency"] < 1:
                 raise ValueError(f"--concurrency {options['concurrency']}: use 1 or more")
-            runner = Runner(backend, self._reach_agent(backend, names, options["wait"]))
+            agent, names = self._reach_agent(backend, names, named, options["wait"])
+            runner = Runner(backend, agent)
             worker = Worker(capsule, runner, concurrency=options["concurrency"], socket=backend.config.socket, processes=options["processes"])
             _log_tasks(options["verbosity"])
             _close_databases()
@@ -57,11 +61,12 @@ class Command(BaseCommand):
         except (FairleadError, ImproperlyConfigured, ValueError) as problem:
             raise CommandError(str(problem)) from problem
 
-    def _reach_agent(self, backend: Backend, names: list[str], wait: float) -> str:
-        """Check the queues and return the agent's id. A sidecar may start after its app."""
+    def _reach_agent(self, backend: Backend, names: list[str], capsule: str | None, wait: float) -> tuple[str, list[str]]:
+        """Check the queues, or those of a capsule, and return the agent's id and their names. A sidecar may start after its app."""
         end, told = time.monotonic() + wait, False
         while True:
             try:
+                names = names if capsule is None else _names_in_capsule(backend, capsule)
                 queues = backend.config.queue_names.check(names)
                 agent = json.loads(shared(backend.config.socket).call("GET", "/v1/status"))["agent"]
                 break
@@ -75,7 +80,7 @@ class Command(BaseCommand):
         for warning in check_queues(backend, queues):
             if not warning.is_silenced():
                 self.stderr.write(f"{warning.msg} {warning.hint} ({warning.id})", self.style.WARNING)
-        return str(agent)
+        return str(agent), names
 
 
 def _backend(alias: str) -> Backend:
@@ -93,6 +98,16 @@ def _queue_names(backend: Backend, given: list[str] | None) -> list[str]:
         if backend.queues and name not in backend.queues:
             raise CommandError(f"--queue {name!r}: use one of {', '.join(backend.queue_list)}, or add it to TASKS[{backend.alias!r}]['QUEUES']")
     return names
+
+
+def _names_in_capsule(backend: Backend, capsule: str) -> list[str]:
+    """Return the backend's names for the queues of a capsule."""
+    queues = backend.config.queue_names
+    known, listed = {queues.name(name): name for name in backend.queue_list}, queues.in_capsule(capsule)
+    for name in listed:
+        if backend.queues and name not in known:
+            raise CommandError(f"capsule {capsule} has the queue {name}: add it to TASKS[{backend.alias!r}]['QUEUES'], or use another capsule")
+    return [known.get(name, name) for name in listed]
 
 
 def _log_tasks(verbosity: int) -> None:
