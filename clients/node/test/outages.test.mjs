@@ -83,6 +83,12 @@ test('the timeout of a wait applies', async (t) => {
   await assert.rejects(inHandler(() => wait('q', 1, { socket, timeout: 100 })), { code: 'no_agent' });
 });
 
+test('the signal of a wait applies', async (t) => {
+  const stop = new AbortController();
+  t.mock.method(console, 'error', () => stop.abort()); // when it says that it is still waiting
+  await assert.rejects(inHandler(() => wait('q', 1, { socket, signal: stop.signal })), { name: 'AbortError' });
+});
+
 test('a context that outlives its handler does not wait', async () => {
   const agent = await new FakeAgent().start();
   let late;

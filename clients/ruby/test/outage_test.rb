@@ -1,5 +1,6 @@
 # frozen_string_literal: true
 
+require "timeout"
 require_relative "support/agent"
 
 # Which calls of a running job are repeated. clients/conformance checks them across the restart of a real agent.
@@ -89,6 +90,12 @@ class OutageTest < Minitest::Test
     error = assert_raises(Fairlead::Error) { in_job(path, message) { Fairlead::Client.new(socket: path).publish("q", id: "a") } }
 
     assert_equal "outcome_unknown", error.code
+  end
+
+  def test_a_timeout_around_a_call_ends_its_wait
+    path = "#{new_folder}/absent.sock"
+
+    assert_raises(Timeout::Error) { in_job(path) { Timeout.timeout(0.1) { Fairlead::Client.new(socket: path).publish("q") } } }
   end
 
   def test_a_wait_in_a_job_keeps_its_timeout

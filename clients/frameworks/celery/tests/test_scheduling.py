@@ -261,12 +261,12 @@ class Standby(World):
             self.assertEqual((worker.stop(), "no effect" in worker.said()), (0, False))
 
     def test_a_capsule_must_have_the_queues_of_its_worker(self):
-        for capsule, queues, cause in [
+        for capsule, names, cause in [
             ("spare", "celery", "the agent has no capsule 'spare': use one of main, standby"),
             ("standby", "celery,other", "capsule standby has the queues celery, but this worker consumes celery, other"),
             (7, "celery", "['capsule'] is 7"),
         ]:
-            worker = self.celery("worker", "-Q", queues, broker_transport_options={"capsule": capsule})
+            worker = self.celery("worker", "-Q", names, broker_transport_options={"capsule": capsule})
             self.assertNotEqual(worker.says(cause).wait(), 0)
 
     def test_remote_control_can_add_a_queue(self):

@@ -141,7 +141,11 @@ class Backend(BaseTaskBackend):
 
 async def _in_sync_thread(call: Callable[[], TaskResult]) -> TaskResult:
     """Await a call in the thread that Django would use. Once cancelled, it is not repeated, and so frees that thread."""
-    return await in_thread(call, lambda run: sync_to_async(run, thread_sensitive=True)())
+
+    async def offload(run: Callable[[], TaskResult]) -> TaskResult:
+        return await sync_to_async(run, thread_sensitive=True)()
+
+    return await in_thread(call, offload)
 
 
 def is_temporary(error: FairleadError) -> bool:
