@@ -1671,7 +1671,6 @@ components:
         latest: {type: array, description: "dead letters; empty on the sockets", items: {$ref: "#/components/schemas/DeadLetter"}}
         as_of: {type: string, format: date-time, description: older than the overview when the queue could not be looked at since}
         held_back: {type: array, items: {$ref: "#/components/schemas/HeldBack"}, description: what waits because of a limit}
-        schedules_due: {type: boolean, description: "the leader may be about to publish the job of an overdue schedule, as after an outage"}
         warnings: {type: array, items: {type: string}}
         problems: {type: array, items: {$ref: "#/components/schemas/Problem"}, description: why the queue cannot serve}
         unknown: {type: boolean, description: "in a list: the leader did not answer, so the numbers mean nothing"}
@@ -1808,6 +1807,7 @@ components:
         api_schedules: {type: integer, format: int64, description: "how many schedules were set through the API; a few seconds old"}
         subscription: {$ref: "#/components/schemas/Subscription"}
         failing_schedules: {type: integer, format: int64, description: "how many schedules of any origin have a last_error; a few seconds old"}
+        schedules_due: {type: boolean, description: "the leader may be about to publish the job of an overdue schedule, as after an outage"}
         warnings: {type: array, items: {type: string}}
         problems: {type: array, items: {$ref: "#/components/schemas/Problem"}, description: why the queue cannot serve}
         unknown: {type: boolean, description: "in a list: the leader did not answer, so the numbers mean nothing"}
