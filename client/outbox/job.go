@@ -1,0 +1,108 @@
+package outbox
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/client"
+)
+
+// Job is a job for [Outbox.Publish]. Create one with [NewJob] or [NewTypedJob].
+type Job struct {
+	queue   string
+	message client.Message
+	err     error // why a typed job's payload is not valid
+}
+
+// NewJob returns the job that [client.Publish] would store for the same arguments. m.Data must be JSON, and
+// m.ContentType defaults to application/json.
+func NewJob(queue string, m client.Message) Job { return Job{queue: queue, message: m} }
+
+// NewTypedJob returns the job that [client.JobDefinition.Publish] would store for the same arguments. If the payload is
+// not valid, [Outbox.Publish] returns an error that wraps [client.ErrInvalidPayload]. The job goes to the agent of the
+// relay, even if the definition has a client of its own.
+func NewTypedJob[In, Out any](definition client.JobDefinition[In, Out], payload In, options client.Message) Job {
+	m, err := definition.Message(payload, options)
+	return Job{queue: definition.Queue(), message: m, err: err}
+}
+
+// columns checks the job, and returns its queue, tenant, payload and options.
+func (j *Job) columns() (none [4]string, err error) {
+	if j.err != nil {
+		return none, j.err
+	}
+	options, err := encodeOptions(j.message)
+	if err = errors.Join(err, checkJob(j.queue, &j.message)); err != nil {
+		return none, err
+	}
+	return [4]string{j.queue, j.message.Key, string(j.message.Data), options}, nil
+}
+
+// encodeOptions returns the fields of m's batch line that have no column of their own, as a JSON object.
+func encodeOptions(m client.Message) (string, error) {
+	m.Data, m.Key = nil, ""
+	var line bytes.Buffer
+	if err := m.WriteBatchLine(&line); err != nil {
+		return "", err
+	}
+	var fields map[string]json.RawMessage
+	if err := json.Unmarshal(line.Bytes(), &fields); err != nil {
+		return "", err
+	}
+	delete(fields, "data_base64")
+	if len(m.Headers) == 0 {
+		delete(fields, "headers")
+	}
+	options, err := json.Marshal(fields)
+	return string(options), err
+}
+
+// row is a job as the table holds it. Any program may have written it.
+type row struct {
+	id, queue, tenant string
+	payload, options  []byte
+}
+
+// size returns how much of maxBatchBytes the row uses. A small row counts as larger, so that one budget limits both the
+// bytes and the rows of a batch.
+func (r *row) size() int { return max(len(r.payload)+len(r.options), minRowBytes) }
+
+// writeLine appends the row's line of a batch to lines. Its options override the values from its other columns.
+func (r *row) writeLine(lines *bytes.Buffer) error {
+	var options map[string]json.RawMessage
+	if json.Unmarshal(r.options, &options) != nil {
+		return &api.Error{Code: api.CodeBadRequest, Message: fmt.Sprintf("the options %.64q are not a JSON object", r.options)}
+	}
+	if !utf8.ValidString(r.queue) || !utf8.ValidString(r.tenant) { // JSON would change them
+		return &api.Error{Code: api.CodeBadRequest, Message: "the queue or the tenant is not valid UTF-8"}
+	}
+	line := map[string]any{"key": r.tenant, "id": r.id, "content_type": api.TypeJSON, "data_base64": r.payload}
+	for name, value := range options {
+		switch {
+		case string(value) == "null", name == "id" && strings.Trim(string(value), `" `) == "":
+			delete(options, name) // the option is not set, so it must not remove the row's id
+		case isSeconds(name, value):
+			line[name] = string(value) + "s"
+		default:
+			line[name] = value
+		}
+	}
+	// The time may pass between two publishes of the row. By default, the agent would not compare the second job, which
+	// is due, with the first, which was delayed.
+	if options["at"] != nil && options["id"] == nil && options["dedup"] == nil && options["replace"] == nil {
+		line["dedup"] = api.DedupWindow
+	}
+	return json.NewEncoder(lines).Encode(line)
+}
+
+// isSeconds reports whether an option is a duration without a unit. Rows for the Python client may have those, but the
+// agent refuses them.
+func isSeconds(name string, value json.RawMessage) bool {
+	isDuration := name == "delay" || name == "ttl" || name == "timeout" || name == "replace"
+	return isDuration && string(value) != "0" && value[0] >= '0' && value[0] <= '9'
+}

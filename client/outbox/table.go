@@ -1,0 +1,281 @@
+package outbox
+
+import (
+	"cmp"
+	"context"
+	"database/sql"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+)
+
+// PostgresSchema creates the table on PostgreSQL. A program in any language can publish a job by inserting a row. The
+// column options holds the fields of a line of a batch. A relay leaves a row alone until the time in due.
+const PostgresSchema = `create table outbox (
+  id      uuid primary key default gen_random_uuid(),
+  due     timestamptz not null default clock_timestamp(),
+  queue   text not null,
+  tenant  text not null,
+  payload jsonb not null,
+  options jsonb not null default '{}' -- any options of publish
+);
+create index on outbox (due);
+`
+
+// SQLiteSchema creates the table on SQLite, and a second table that says which relay is at work.
+//
+// The relay writes to the database too, so give all connections a busy timeout, and let transactions begin as immediate.
+const SQLiteSchema = `create table outbox (
+  seq     integer primary key,
+  id      text not null unique default (lower(hex(randomblob(16)))),
+  created text not null default (strftime('%Y-%m-%d %H:%M:%f', 'now')),
+  queue   text not null,
+  tenant  text not null,
+  payload text not null,
+  options text not null default '{}' -- any options of publish
+);
+create table outbox_lease (
+  id      integer primary key check (id = 1),
+  holder  text not null,
+  renewed real not null
+);
+`
+
+// A batch ends with the row that reaches maxBatchBytes, so it holds any one row, and at most maxBatchRows.
+const (
+	maxBatchRows  = 1000
+	minRowBytes   = 8 << 10
+	maxBatchBytes = maxBatchRows * minRowBytes
+)
+
+// statements holds the SQL of one dialect. Lists are passed as JSON text, which every driver can send.
+type statements struct {
+	insert string // takes a list of [queue, tenant, payload, options]
+	oldest string // takes the queues, the tenants and the ids to skip, and returns the columns of a row
+	delete string // takes a list of ids
+	stats  string // returns the number of rows, and the age of the oldest in seconds
+
+	// claim makes a relay the only one at work, and reads the oldest rows. It returns a nil claim if there is no row, and
+	// errBusy if another relay is at work.
+	claim func(ctx context.Context, t *table, skip *skipList) (claim, []row, error)
+}
+
+var postgres = statements{
+	// The clock may not advance between two rows, so each row adds a microsecond. Inserting a row takes longer than that,
+	// so no row is due after the statement's end.
+	insert: `insert into outbox (due, queue, tenant, payload, options)
+		select statement_timestamp() + n * interval '1 microsecond', job->>0, job->>1, (job->>2)::jsonb, (job->>3)::jsonb
+		from json_array_elements($1::text::json) with ordinality as jobs (job, n)`,
+	// The query starts at the oldest row each time, because a transaction can commit after others that wrote later. The row
+	// locks keep out relays of other kinds. PostgreSQL evaluates "sized" only as far as it is read, so the last limit
+	// spares it from loading the payloads that do not fit.
+	oldest: fmt.Sprintf(`with oldest as (
+			select id, queue, tenant, payload, options from outbox
+			where due <= now()
+				and queue not in (select json_array_elements_text($1::text::json))
+				and queue || '/' || tenant not in (select json_array_elements_text($2::text::json))
+				and id not in (select json_array_elements_text($3::text::json)::uuid)
+			order by due limit %d for update skip locked
+		), sized as (
+			select *, row_number() over earlier as n, sum(octet_length(payload::text)) over earlier as total
+			from oldest window earlier as (rows unbounded preceding)
+		)
+		select id::text, queue, tenant, payload::text, options::text from sized
+		limit (select n from sized where total >= %d limit 1)`, maxBatchRows, maxBatchBytes),
+	delete: `delete from outbox where id = any (array(select json_array_elements_text($1::text::json)::uuid))`,
+	stats:  `select count(*), coalesce(extract(epoch from clock_timestamp()) - extract(epoch from min(due)), 0)::float8 from outbox`,
+	claim:  claimByLock,
+}
+
+var sqlite = statements{
+	insert: `insert into outbox (queue, tenant, payload, options)
+		select value->>0, value->>1, value->>2, value->>3 from json_each(?) order by key`,
+	oldest: `select id, queue, tenant, payload, options from outbox
+		where queue not in (select value from json_each(?))
+			and queue || '/' || tenant not in (select value from json_each(?))
+			and id not in (select value from json_each(?))
+		order by seq`,
+	// SQLite reuses the seq of a deleted row, so a relay that has lost its lease must not delete by seq.
+	delete: `delete from outbox where id in (select value from json_each(?))`,
+	stats:  `select count(*), coalesce((julianday('now') - julianday(min(created))) * 86400, 0) from outbox`,
+	claim:  claimByLease,
+}
+
+// jsonArray encodes a list of strings, or of arrays of them.
+func jsonArray[T string | [4]string](list []T) string {
+	if len(list) == 0 {
+		return "[]"
+	}
+	text, _ := json.Marshal(list) // strings can always be encoded
+	return string(text)
+}
+
+// errBusy means that another relay is at work. Nothing was read.
+var errBusy = errors.New("another relay is at work")
+
+// A claim is a relay's right to publish one batch. It only saves work: if a relay loses its claim unawares, two relays
+// send the same ids in the same order, and the agent stores each job once.
+type claim interface {
+	// renew keeps the claim from expiring. The relay calls it every renewInterval while it publishes.
+	renew(ctx context.Context) error
+	// finish deletes the rows with the given ids, and ends the claim.
+	finish(ctx context.Context, ids []string) error
+}
+
+// table is the outbox in one database.
+type table struct {
+	*statements
+	db     *sql.DB
+	holder string // names this relay in a lease
+}
+
+type querier interface {
+	QueryContext(ctx context.Context, query string, args ...any) (*sql.Rows, error)
+}
+
+// read returns the oldest rows that skip does not name, as far as they fit into a batch.
+func (t *table) read(ctx context.Context, from querier, skip *skipList) (batch []row, err error) {
+	rows, err := from.QueryContext(ctx, t.oldest, jsonArray(skip.queues), jsonArray(skip.tenants), jsonArray(skip.ids))
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, rows.Close()) }()
+	for size := 0; size < maxBatchBytes && rows.Next(); {
+		var r row
+		if err := rows.Scan(&r.id, &r.queue, &r.tenant, &r.payload, &r.options); err != nil {
+			return nil, err
+		}
+		batch = append(batch, r)
+		size += r.size()
+	}
+	return batch, rows.Err()
+}
+
+// remove deletes the rows with the given ids within tx, and ends tx.
+func (t *table) remove(ctx context.Context, tx *sql.Tx, ids []string) error {
+	if len(ids) > 0 {
+		if _, err := tx.ExecContext(ctx, t.delete, jsonArray(ids)); err != nil {
+			_ = tx.Rollback() // err is the cause
+			return err
+		}
+	}
+	return tx.Commit()
+}
+
+// lockOutbox takes a lock that ends with the transaction. Its first key is arbitrary, and its second tells the outboxes
+// of different schemas apart. The timeout ends the transaction of a relay that has frozen or lost its network. The other
+// settings keep the plans on the indexes, because the table's size changes faster than its statistics.
+const lockOutbox = `select pg_try_advisory_xact_lock(1179402050, 'outbox'::regclass::oid::int) from (select
+	set_config('idle_in_transaction_session_timeout', '30s', true),
+	set_config('enable_seqscan', 'off', true), set_config('enable_sort', 'off', true), set_config('jit', 'off', true)) as settings`
+
+// lock is a claim on PostgreSQL: an open transaction that holds an advisory lock.
+type lock struct {
+	*table
+	conn *sql.Conn
+	tx   *sql.Tx
+	end  context.CancelFunc // interrupts tx
+}
+
+func claimByLock(ctx context.Context, t *table, skip *skipList) (claim, []row, error) {
+	conn, err := t.db.Conn(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	// The transaction outlives ctx, so that a relay that stops can still delete what it has published. It reads committed
+	// rows whatever the database's default is, so that it sees the deletes of the lock's previous holder.
+	held, end := context.WithCancel(context.WithoutCancel(ctx))
+	detach := context.AfterFunc(ctx, end)
+	defer detach()
+	l := &lock{table: t, conn: conn, end: end}
+	var batch []row
+	if l.tx, err = conn.BeginTx(held, &sql.TxOptions{Isolation: sql.LevelReadCommitted}); err == nil {
+		if batch, err = l.lockAndRead(ctx, skip); err == nil && len(batch) > 0 && detach() {
+			return l, batch, nil
+		}
+		_ = l.tx.Rollback() // it has changed nothing
+	}
+	l.close()
+	return nil, nil, cmp.Or(err, ctx.Err())
+}
+
+func (l *lock) lockAndRead(ctx context.Context, skip *skipList) ([]row, error) {
+	var locked bool
+	if err := l.tx.QueryRowContext(ctx, lockOutbox).Scan(&locked); err != nil {
+		return nil, err
+	}
+	if !locked {
+		return nil, errBusy
+	}
+	return l.read(ctx, l.tx, skip)
+}
+
+// renew has nothing to do, because a batch is published within the timeout of lockOutbox.
+func (*lock) renew(context.Context) error { return nil }
+
+func (l *lock) finish(ctx context.Context, ids []string) error {
+	defer l.close()
+	defer context.AfterFunc(ctx, l.end)()
+	return l.remove(ctx, l.tx, ids)
+}
+
+func (l *lock) close() {
+	l.end()
+	_ = l.conn.Close() // fails only if the connection is closed already
+}
+
+// A lease expires after leaseTime, unless its holder renews it.
+const (
+	renewInterval = time.Second
+	leaseTime     = 3 * renewInterval
+)
+
+// takeLease takes or renews the lease. A lease from the future has expired too, because the clock has stepped back.
+const takeLease = `insert into outbox_lease (id, holder, renewed) values (1, ?, julianday('now'))
+	on conflict (id) do update set holder = excluded.holder, renewed = excluded.renewed
+	where holder = excluded.holder or abs(excluded.renewed - renewed) * 86400 > ?`
+
+// lease is a claim on SQLite: a row of outbox_lease. An open transaction would block all of the app's writes.
+type lease struct{ *table }
+
+func claimByLease(ctx context.Context, t *table, skip *skipList) (claim, []row, error) {
+	// Reading comes first, so that an idle relay writes nothing.
+	batch, err := t.read(ctx, t.db, skip)
+	if err != nil || len(batch) == 0 {
+		return nil, nil, err
+	}
+	l := lease{t}
+	if err := l.renew(ctx); err != nil {
+		return nil, nil, err
+	}
+	// The previous holder may have published those rows in the meantime.
+	if batch, err = t.read(ctx, t.db, skip); err != nil || len(batch) == 0 {
+		return nil, nil, errors.Join(err, l.finish(ctx, nil))
+	}
+	return l, batch, nil
+}
+
+func (l lease) renew(ctx context.Context) error {
+	result, err := l.db.ExecContext(ctx, takeLease, l.holder, leaseTime.Seconds())
+	if err != nil {
+		return err
+	}
+	changed, err := result.RowsAffected()
+	if err == nil && changed == 0 {
+		return errBusy
+	}
+	return err
+}
+
+func (l lease) finish(ctx context.Context, ids []string) error {
+	tx, err := l.db.BeginTx(ctx, nil)
+	if err != nil {
+		return err
+	}
+	if _, err := tx.ExecContext(ctx, `delete from outbox_lease where holder = ?`, l.holder); err != nil {
+		_ = tx.Rollback() // err is the cause
+		return err
+	}
+	return l.remove(ctx, tx, ids)
+}
