@@ -21,7 +21,7 @@
 //     ran one after another.
 //   - Any number of relays may run, and one works at a time. On SQLite, no transaction is open while it publishes.
 //   - If a queue has no room for a tenant, the relay skips that tenant's rows, and tries them again after a second.
-//     Other tenants' rows do not wait for them.
+//     Other tenants' rows do not wait for them. A queue that is unknown or full is skipped in the same way.
 //   - A row that the agent refuses as invalid stays in the table unchanged, is logged, and blocks no other row. The relay
 //     tries it again after ten seconds.
 //   - [Outbox.Stats] counts every row that is not yet a job, and a refusal does not reset a row's age.
@@ -37,10 +37,11 @@
 //   - Later rows can overtake a row that was refused. The order is also lost if a relay of another kind reads the table,
 //     or if PostgreSQL's clock steps back.
 //   - The table is not shared fairly. Rows leave it oldest first, so a flood that the agent accepts delays later rows.
-//     Each read also passes over the rows that the relay skips.
+//     Each read also passes over the rows that the relay skips, so a great many of those slow it down.
 //   - All rows of a queue without a Key are one tenant, even if the queue finds their tenants with key_from.
 //   - A request that the agent does not answer holds up all rows for ten seconds. So does a relay that freezes, for 30
 //     seconds on PostgreSQL. On SQLite, a relay that freezes or is killed holds them up for three seconds.
+//   - While a tenant's oldest rows find no room, its later rows wait too, even those of another priority level.
 //   - PostgreSQL keeps a payload's value, but not its text. It reorders the fields of an object, keeps only the last of
 //     two fields with one name, and changes white space, escapes and the notation of numbers.
 //   - A job's Delay and TTL start when the relay publishes it.

@@ -40,16 +40,30 @@ type refusal struct {
 	pause time.Duration
 }
 
-// lineRefusal classifies the error of one row. An invalid row is skipped alone. Any other error would probably meet the
-// tenant's later rows too, and they must not overtake this one. Even a full queue holds back only the tenant, because
-// it may have room for a smaller or more urgent job.
+// lineRefusal classifies the error of one row. An invalid row is skipped alone. Any other error holds back at least the
+// tenant, whose later rows must not overtake this one.
 func lineRefusal(r *row, err error) refusal {
 	if answer, ok := errors.AsType[*api.Error](err); ok {
-		if status := answer.Code.HTTPStatus(); status == http.StatusBadRequest || status == http.StatusRequestEntityTooLarge {
+		switch status := answer.Code.HTTPStatus(); {
+		case status == http.StatusBadRequest, status == http.StatusRequestEntityTooLarge:
 			return refusal{r, err, scope{rowScope, r.id}, longHold}
+		case concernsAllTenants(r, answer):
+			return refusal{r, err, scope{queueScope, r.queue}, shortHold}
 		}
 	}
 	return refusal{r, err, scope{tenantScope, r.queue + "/" + r.tenant}, shortHold}
+}
+
+// concernsAllTenants reports whether the answer for r shows that its queue takes no jobs at all. One hold then does the
+// work of a hold for each tenant, of which there may be millions.
+func concernsAllTenants(r *row, answer *api.Error) bool {
+	switch {
+	case r.delayed: // delayed jobs have a store of their own
+		return false
+	case answer.Code == api.CodeQueueFull: // a large job may be refused while smaller ones fit
+		return answer.Reason == "max_messages" || answer.Reason == "max_bytes" && r.size() == minRowBytes
+	}
+	return answer.Code == api.CodeBroker || answer.Code == api.CodeOutcomeUnknown
 }
 
 // requestRefusal classifies the error of a whole request, for a row that it has left without a result.
@@ -84,27 +98,28 @@ type skipList struct {
 // batch. Such batches are pollInterval apart, so other rows get their turn however many holds there are.
 func (h *holds) plan(now time.Time) *skipList {
 	skip := new(skipList)
-	var expired []scope
+	type expiry struct {
+		scope
+		until time.Time
+	}
+	var expired []expiry
 	for s, held := range h.byScope {
 		if now.Before(held.until) || now.Before(h.nextRetry) {
 			skip.add(s)
 		} else {
-			expired = append(expired, s)
+			expired = append(expired, expiry{s, held.until})
 		}
 	}
-	slices.SortFunc(expired, func(a, b scope) int {
-		if order := h.byScope[a].until.Compare(h.byScope[b].until); order != 0 {
-			return order
-		}
-		return cmp.Or(cmp.Compare(a.kind, b.kind), cmp.Compare(a.name, b.name))
+	slices.SortFunc(expired, func(a, b expiry) int {
+		return cmp.Or(a.until.Compare(b.until), cmp.Compare(a.kind, b.kind), cmp.Compare(a.name, b.name))
 	})
 	size := 0
-	for _, s := range expired {
+	for _, e := range expired {
 		if size < maxBatchBytes {
-			skip.retried = append(skip.retried, s)
-			size += h.byScope[s].size
+			skip.retried = append(skip.retried, e.scope)
+			size += h.byScope[e.scope].size
 		} else {
-			skip.add(s)
+			skip.add(e.scope)
 		}
 	}
 	return skip

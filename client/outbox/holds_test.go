@@ -1,6 +1,7 @@
 package outbox
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"strconv"
@@ -16,19 +17,28 @@ var start = time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
 
 func TestARefusalHoldsBackItsScopeForItsPause(t *testing.T) {
 	r := &row{id: "17", queue: "mail", tenant: "acme"}
+	large, delayed := *r, *r
+	large.payload, delayed.options = make([]byte, minRowBytes+1), []byte(`{"delay": "1h"}`)
+	expect.Equal(t, "the error of the delayed row", delayed.writeLine(new(bytes.Buffer)), nil)
+	full := func(reason string) error { return &api.Error{Code: api.CodeQueueFull, Reason: reason} }
 	byRow, byTenant, byQueue := skipList{ids: []string{"17"}}, skipList{tenants: []string{"mail/acme"}}, skipList{queues: []string{"mail"}}
 	for name, c := range map[string]struct {
 		refusal refusal
 		skipped skipList
 		pause   time.Duration
 	}{
-		"an invalid option":    {lineRefusal(r, &api.Error{Code: api.CodePriority}), byRow, 10 * time.Second},
-		"an oversized payload": {lineRefusal(r, &api.Error{Code: api.CodePayloadTooLarge}), byRow, 10 * time.Second},
-		"a full queue":         {lineRefusal(r, &api.Error{Code: api.CodeQueueFull}), byTenant, time.Second},
-		"an unknown outcome":   {lineRefusal(r, &api.Error{Code: api.CodeOutcomeUnknown}), byTenant, time.Second},
-		"a code of the future": {lineRefusal(r, &api.Error{Code: "new"}), byTenant, time.Second},
-		"no agent":             {requestRefusal(r, client.ErrNoAgent), byQueue, time.Second},
-		"a timeout":            {requestRefusal(r, fmt.Errorf("client: %w", context.DeadlineExceeded)), byQueue, 10 * time.Second},
+		"an invalid option":         {lineRefusal(r, &api.Error{Code: api.CodePriority}), byRow, 10 * time.Second},
+		"an oversized payload":      {lineRefusal(r, &api.Error{Code: api.CodePayloadTooLarge}), byRow, 10 * time.Second},
+		"a share":                   {lineRefusal(r, full("share")), byTenant, time.Second},
+		"too many jobs":             {lineRefusal(r, full("max_messages")), byQueue, time.Second},
+		"no room for a small job":   {lineRefusal(r, full("max_bytes")), byQueue, time.Second},
+		"no room for a large job":   {lineRefusal(&large, full("max_bytes")), byTenant, time.Second},
+		"no room for a delayed job": {lineRefusal(&delayed, full("max_bytes")), byTenant, time.Second},
+		"no NATS":                   {lineRefusal(r, &api.Error{Code: api.CodeBroker}), byQueue, time.Second},
+		"an unknown outcome":        {lineRefusal(r, &api.Error{Code: api.CodeOutcomeUnknown}), byQueue, time.Second},
+		"a code of the future":      {lineRefusal(r, &api.Error{Code: "new"}), byTenant, time.Second},
+		"no agent":                  {requestRefusal(r, client.ErrNoAgent), byQueue, time.Second},
+		"a timeout":                 {requestRefusal(r, fmt.Errorf("client: %w", context.DeadlineExceeded)), byQueue, 10 * time.Second},
 	} {
 		h := holds{byScope: map[scope]hold{}}
 		h.update(start, nil, []refusal{c.refusal})

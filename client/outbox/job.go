@@ -66,6 +66,7 @@ func encodeOptions(m client.Message) (string, error) {
 type row struct {
 	id, queue, tenant string
 	payload, options  []byte
+	delayed           bool // the job has a delay or a start time; set by writeLine
 }
 
 // size returns how much of maxBatchBytes the row uses. A small row counts as larger, so that one budget limits both the
@@ -92,6 +93,7 @@ func (r *row) writeLine(lines *bytes.Buffer) error {
 			line[name] = value
 		}
 	}
+	r.delayed = options["delay"] != nil || options["at"] != nil
 	// The time may pass between two publishes of the row. By default, the agent would not compare the second job, which
 	// is due, with the first, which was delayed.
 	if options["at"] != nil && options["id"] == nil && options["dedup"] == nil && options["replace"] == nil {

@@ -130,6 +130,7 @@ type table struct {
 	holder string // names this relay in a lease
 }
 
+// querier is a *sql.DB or a *sql.Tx.
 type querier interface {
 	QueryContext(ctx context.Context, query string, args ...any) (*sql.Rows, error)
 }
@@ -249,11 +250,24 @@ func claimByLease(ctx context.Context, t *table, skip *skipList) (claim, []row, 
 	if err := l.renew(ctx); err != nil {
 		return nil, nil, err
 	}
-	// The previous holder may have published those rows in the meantime.
-	if batch, err = t.read(ctx, t.db, skip); err != nil || len(batch) == 0 {
-		return nil, nil, errors.Join(err, l.finish(ctx, nil))
+	if err := l.checkUnpublished(ctx, batch); err != nil {
+		return nil, nil, cmp.Or(l.finish(ctx, nil), err)
 	}
 	return l, batch, nil
+}
+
+// checkUnpublished returns errBusy if the lease's previous holder has deleted rows of batch since they were read.
+func (l lease) checkUnpublished(ctx context.Context, batch []row) error {
+	ids := make([]string, len(batch))
+	for i := range batch {
+		ids[i] = batch[i].id
+	}
+	var left int
+	err := l.db.QueryRowContext(ctx, `select count(*) from outbox where id in (select value from json_each(?))`, jsonArray(ids)).Scan(&left)
+	if err == nil && left < len(batch) {
+		return errBusy
+	}
+	return err
 }
 
 func (l lease) renew(ctx context.Context) error {

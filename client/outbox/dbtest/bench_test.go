@@ -67,7 +67,7 @@ func BenchmarkLatency(b *testing.B) {
 					d.flood(floodRows, "'loud'")
 				}
 				startRelay(b, outbox.Outbox{Dialect: d.dialect, Client: a.Client, Logger: loggerTo(io.Discard)}, d.DB)
-				random, waits := rand.New(rand.NewPCG(1, 2)), make([]time.Duration, 100)
+				random, waits := rand.New(rand.NewPCG(1, 2)), make([]time.Duration, 50)
 				for i := range waits {
 					time.Sleep(time.Duration(random.Int64N(int64(100 * time.Millisecond)))) // commits come at any time between two reads
 					waits[i] = commitAndAwait(b, d, a, strconv.Itoa(i))

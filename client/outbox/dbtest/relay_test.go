@@ -73,6 +73,21 @@ func TestOneRelayWorksAtATimeAndTheAppCanWrite(t *testing.T) {
 	})
 }
 
+func TestARelayDoesNotSendWhatAnotherPublishedBeforeItTookTheLease(t *testing.T) {
+	t.Parallel()
+	d, a := newDatabase(t, outbox.SQLite), startAgent(t)
+	d.commit(new(ledger).next(1, "mail", "acme")...)
+	late := new(probe)
+	await, resume := late.pauseAt(t, "insert into outbox_lease")
+	late.startRelay(d, a)
+	await()
+	d.relayOnce(a.Client)
+	d.commit(new(ledger).next(2, "mail", "acme")...)
+	resume()
+	d.awaitRows(0)
+	expect.Equal(t, "the lines of each request", late.linesByRequest(), []int{2})
+}
+
 func TestARelayNeedsOneConnectionAndLeavesNothingInIt(t *testing.T) {
 	onEachDatabase(t, func(t *testing.T, d *database) {
 		a, written := startAgent(t), ledger{}
@@ -147,8 +162,12 @@ func TestAFullQueueWithAKeyForEachUserLosesNothingAndRecovers(t *testing.T) {
 		a, written := startAgent(t, "name: mail, limits: {max_messages: 100}", "name: reports"), ledger{}
 		d.flood(2500, "'user-' || n")
 		d.commit(written.next(1, "reports", "acme")...)
+		p := new(probe)
+		_, err := d.box(p.agent(a.Socket())).RelayOnce(t.Context(), d.DB)
+		expectCode(t, err, api.CodeQueueFull)
+		expect.Equal(t, "the lines of each request", p.linesByRequest(), []int{1000, 1})
+		expect.Equal(t, "rows", d.stats().Rows, 2400)
 		startRelay(t, d.box(a.Client), d.DB)
-		d.awaitRows(2400)
 		expect.Equal(t, "the jobs of the other queue", numbers(t, a.jobs("reports")), written.want)
 
 		a.process.Signal(syscall.SIGTERM)
