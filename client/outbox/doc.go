@@ -34,8 +34,8 @@
 //
 //   - If a job sets ID, Dedup or Replace, they decide what counts as a duplicate. The agent also forgets the id of a job
 //     that was cancelled, purged, evicted, expired or erased.
-//   - Later rows can overtake a row that was refused. The order is also lost if a relay of another kind reads the table,
-//     or if PostgreSQL's clock steps back.
+//   - Later rows of a batch can overtake a row for which the agent returns an error. The order is also lost if a relay of
+//     another kind reads the table, or if PostgreSQL's clock steps back.
 //   - The table is not shared fairly. Rows leave it oldest first, so a flood that the agent accepts delays later rows.
 //     Each read also passes over the rows that the relay skips, so a great many of those slow it down.
 //   - All rows of a queue without a Key are one tenant, even if the queue finds their tenants with key_from.

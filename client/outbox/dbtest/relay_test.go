@@ -73,6 +73,20 @@ func TestOneRelayWorksAtATimeAndTheAppCanWrite(t *testing.T) {
 	})
 }
 
+func TestARelaysTransactionSetsItsOwnTimeoutAndIsolation(t *testing.T) {
+	t.Parallel()
+	d, a := newDatabase(t, outbox.Postgres, "--default_transaction_isolation=serializable"), startAgent(t)
+	d.exec(`create table settings (value text);
+		create function record() returns trigger language plpgsql as $$ begin
+			insert into settings values (current_setting('idle_in_transaction_session_timeout') || ', ' || current_setting('transaction_isolation'));
+			return null;
+		end $$;
+		create trigger record after delete on outbox execute function record()`)
+	d.commit(new(ledger).next(1, "mail", "acme")...)
+	d.relayOnce(a.Client)
+	expect.Equal(t, "the settings of the relay's transaction", d.text("select value from settings"), "30s, read committed")
+}
+
 func TestARelayDoesNotSendWhatAnotherPublishedBeforeItTookTheLease(t *testing.T) {
 	t.Parallel()
 	d, a := newDatabase(t, outbox.SQLite), startAgent(t)
