@@ -34,12 +34,12 @@ const SQLiteSchema = `create table outbox (
   tenant  text not null,
   payload text not null,
   options text not null default '{}' -- any options of publish
-);
+) strict;
 create table outbox_lease (
   id      integer primary key check (id = 1),
   holder  text not null,
   renewed real not null
-);
+) strict;
 `
 
 // A batch ends with the row that reaches maxBatchBytes, so it holds any one row, and at most maxBatchRows.

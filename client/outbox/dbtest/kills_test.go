@@ -6,7 +6,6 @@ import (
 	"os"
 	"os/exec"
 	"slices"
-	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -18,18 +17,19 @@ import (
 
 const doomedRelayCommand = "doomed-relay"
 
-// runDoomedRelay is the main function of a relay in a process of its own. At the step with the given number, it prints the
-// step's name, and waits for the end of its input.
+// runDoomedRelay is the main function of a relay in a process of its own. At the first step that args do not list, it prints
+// the step's name, and waits for the end of its input.
 func runDoomedRelay(args []string) {
-	dialect, driver, source, socket := args[0], args[1], args[2], args[3]
-	stopAt, _ := strconv.Atoi(args[4])
-	var steps atomic.Int32
+	dialect, driver, source, socket, tried := args[0], args[1], args[2], args[3], args[4:]
+	var stopped atomic.Bool
 	p := &probe{step: func(name string) {
-		if int(steps.Add(1)) == stopAt {
+		if !slices.Contains(tried, name) && !stopped.Swap(true) {
 			fmt.Println(name)
 			os.Stdin.Read(make([]byte, 1))
 		}
 	}}
+	// In the middle of the request, the agent has stored jobs of which the relay never learns.
+	p.losesAnswer.Store(slices.Contains(tried, stepRequest) && !slices.Contains(tried, stepPartStored))
 	box := outbox.Outbox{Dialect: outbox.Dialect(dialect), Client: p.agent(socket)}
 	panic(box.Relay(context.Background(), p.database(driver, source)))
 }
@@ -56,7 +56,7 @@ func TestEachCommittedRowIsOneJobWhateverIsKilled(t *testing.T) {
 			for !slices.Contains(steps, stepCommitted) {
 				d.commit(written.next(largeEnough, "mail", "acme", "globex")...)
 				check(t, d.begin(new(ledger).next(1, "mail", "rolled-back")...).Rollback())
-				steps = append(steps, killAtStep(t, d, a, c.victim, len(steps)+1))
+				steps = append(steps, killAtStep(t, d, a, c.victim, steps))
 			}
 			if !slices.Contains(steps, stepPartStored) {
 				t.Errorf("nothing was killed in the middle of a request: the steps were %q", steps)
@@ -66,9 +66,9 @@ func TestEachCommittedRowIsOneJobWhateverIsKilled(t *testing.T) {
 	}
 }
 
-// killAtStep returns the step's name once the table is empty.
-func killAtStep(t *testing.T, d *database, a *agent, victim string, step int) string {
-	cmd := exec.Command(os.Args[0], doomedRelayCommand, string(d.dialect), d.driver, d.source, a.Socket(), strconv.Itoa(step))
+// killAtStep kills the victim at the first step that has not been tried. It returns that step once the table is empty.
+func killAtStep(t *testing.T, d *database, a *agent, victim string, tried []string) string {
+	cmd := exec.Command(os.Args[0], append([]string{doomedRelayCommand, string(d.dialect), d.driver, d.source, a.Socket()}, tried...)...)
 	input, err := cmd.StdinPipe()
 	check(t, err)
 	first := testbinary.Start(t, "the first relay", cmd)
@@ -89,9 +89,9 @@ func killAtStep(t *testing.T, d *database, a *agent, victim string, step int) st
 	d.awaitRows(0)
 	first.Kill()
 	if d.dialect == outbox.SQLite {
-		d.exec("delete from outbox_lease") // spares the next round from counting the steps of a wait
+		d.exec("delete from outbox_lease") // the next round need not wait for it
 	}
-	return strings.TrimSpace(first.Stdout.String())
+	return strings.TrimSuffix(first.Stdout.String(), "\n")
 }
 
 func TestARelayThatLosesItsClaimDoesNoHarm(t *testing.T) {

@@ -30,6 +30,7 @@ const (
 // A probe stands between a relay and both the database and the agent. It calls step before each step of the relay.
 type probe struct {
 	step         func(name string)
+	losesAnswer  atomic.Bool  // the first answer is lost, and its connection breaks after stepPartStored
 	transactions atomic.Int32 // those that are open
 
 	mu   sync.Mutex
@@ -76,7 +77,7 @@ func (p *probe) agent(socket string) *client.Client {
 		if err != nil {
 			return nil, err
 		}
-		return &probedSocket{Conn: conn, probe: p, answered: make(chan struct{})}, nil
+		return &probedSocket{Conn: conn, probe: p, answered: make(chan struct{}), continued: make(chan struct{})}, nil
 	})
 }
 
@@ -86,9 +87,10 @@ const partBytes = 256 << 10
 type probedSocket struct {
 	net.Conn
 	*probe
-	written  int
-	answer   sync.Once
-	answered chan struct{} // closed at the first result, or error
+	written   int
+	answer    sync.Once
+	answered  chan struct{} // closed at the first result, or error
+	continued chan struct{} // closed after stepPartStored
 }
 
 func (s *probedSocket) Write(data []byte) (int, error) {
@@ -98,6 +100,7 @@ func (s *probedSocket) Write(data []byte) (int, error) {
 	case s.step != nil && s.written < partBytes && s.written+len(data) >= partBytes:
 		<-s.answered
 		s.before(stepPartStored)
+		close(s.continued)
 	}
 	s.written += len(data)
 	s.mu.Lock()
@@ -110,6 +113,10 @@ func (s *probedSocket) Read(data []byte) (int, error) {
 	n, err := s.Conn.Read(data)
 	if err != nil || bytes.Contains(data[:n], []byte("}\n")) {
 		s.answer.Do(func() { close(s.answered) })
+		if s.losesAnswer.Swap(false) {
+			<-s.continued
+			return 0, io.ErrUnexpectedEOF
+		}
 	}
 	return n, err
 }
