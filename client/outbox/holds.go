@@ -32,6 +32,9 @@ const (
 	rowScope
 )
 
+func queueOf(r *row) scope  { return scope{queueScope, r.queue} }
+func tenantOf(r *row) scope { return scope{tenantScope, r.queue + "/" + r.tenant} }
+
 // A refusal says why a row stays in the table. Its job may have been stored, if the outcome is unknown.
 type refusal struct {
 	row   *row
@@ -48,10 +51,10 @@ func lineRefusal(r *row, err error) refusal {
 		case status == http.StatusBadRequest, status == http.StatusRequestEntityTooLarge:
 			return refusal{r, err, scope{rowScope, r.id}, longHold}
 		case concernsAllTenants(r, answer):
-			return refusal{r, err, scope{queueScope, r.queue}, shortHold}
+			return refusal{r, err, queueOf(r), shortHold}
 		}
 	}
-	return refusal{r, err, scope{tenantScope, r.queue + "/" + r.tenant}, shortHold}
+	return refusal{r, err, tenantOf(r), shortHold}
 }
 
 // concernsAllTenants reports whether the answer for r shows that its queue takes no jobs at all. One hold then does the
@@ -72,7 +75,7 @@ func requestRefusal(r *row, err error) refusal {
 	if errors.Is(err, context.DeadlineExceeded) { // leave the table to other queues, and to relays with a working agent
 		pause = longHold
 	}
-	return refusal{r, err, scope{queueScope, r.queue}, pause}
+	return refusal{r, err, queueOf(r), pause}
 }
 
 // holds remembers which rows a relay skips, and until when. Keeping that in memory leaves the table unchanged, so rows

@@ -23,6 +23,12 @@ const (
 	stopGrace       = 5 * time.Second        // how long a batch may go on after the relay's context has ended
 )
 
+// The first request of a batch to a queue has firstRequestRows rows, and each further one has requestGrowth times as many.
+const (
+	firstRequestRows = 64
+	requestGrowth    = 4
+)
+
 // Relay moves committed rows from db to the agent until ctx ends, and then returns nil. It looks for rows every 100 ms.
 // Every replica of the app may run it. With pgx, get a *sql.DB from stdlib.OpenDBFromPool.
 //
@@ -173,7 +179,8 @@ func (r *relay) claim(ctx context.Context, skip *skipList) (claim, []row, error)
 	return held, rows, nil
 }
 
-// publish sends rows to the agent, in one request for each queue.
+// publish sends rows to the agent, queue by queue. Refusing a job takes the agent longer than storing it. So a queue's
+// requests start small and grow, and each leaves out the tenants that an earlier one found without room.
 func (r *relay) publish(ctx context.Context, rows []row) (result batchResult) {
 	var queues []string
 	byQueue, size := map[string][]*row{}, 0
@@ -188,13 +195,38 @@ func (r *relay) publish(ctx context.Context, rows []row) (result batchResult) {
 	result.more = size >= maxBatchBytes
 	began := time.Now()
 	for _, queue := range queues {
-		if time.Since(began) >= requestTimeout {
-			result.more = true
-			break
+		for rest, limit := byQueue[queue], firstRequestRows; len(rest) > 0; limit *= requestGrowth {
+			if time.Since(began) >= requestTimeout {
+				result.more = true
+				return result
+			}
+			count, earlier := min(limit, len(rest)), len(result.refusals)
+			r.publishToQueue(ctx, queue, rest[:count], &result)
+			rest = result.holdBack(rest[count:], result.refusals[earlier:])
 		}
-		r.publishToQueue(ctx, queue, byQueue[queue], &result)
 	}
 	return result
+}
+
+// holdBack extends refusals to those of rows that are within their scopes, and returns the other rows.
+func (b *batchResult) holdBack(rows []*row, refusals []refusal) (others []*row) {
+	byScope := map[scope]refusal{}
+	for _, f := range refusals {
+		byScope[f.scope] = f
+	}
+	for _, r := range rows {
+		f, held := byScope[queueOf(r)]
+		if !held {
+			f, held = byScope[tenantOf(r)]
+		}
+		if held {
+			f.row = r
+			b.refusals = append(b.refusals, f)
+		} else {
+			others = append(others, r)
+		}
+	}
+	return others
 }
 
 // publishToQueue sends rows in one request, and adds each of them to result.

@@ -155,12 +155,12 @@ func TestATenantAtItsShareDelaysNobodyElse(t *testing.T) {
 	onEachDatabase(t, func(t *testing.T, d *database) {
 		a, written := startAgent(t, sharedQueue), ledger{}
 		fillShare(t, a)
-		d.flood(100_000, "'loud'")
+		d.flood(100_000, "case n when 500 then 'among' else 'loud' end")
 		d.commit(written.next(3, "mail", "quiet")...)
 		p := new(probe)
 		_, err := d.box(p.agent(a.Socket())).RelayOnce(t.Context(), d.DB)
 		expectCode(t, err, api.CodeQueueFull)
-		expect.Equal(t, "the lines of each request", p.linesByRequest(), []int{1000, 3})
+		expect.Equal(t, "the lines of each request", p.linesByRequest(), []int{64, 1, 3})
 
 		var log testbinary.Output
 		startRelay(t, outbox.Outbox{Dialect: d.dialect, Client: a.Client, Logger: loggerTo(&log)}, d.DB)
@@ -179,7 +179,7 @@ func TestAFullQueueWithAKeyForEachUserLosesNothingAndRecovers(t *testing.T) {
 		p := new(probe)
 		_, err := d.box(p.agent(a.Socket())).RelayOnce(t.Context(), d.DB)
 		expectCode(t, err, api.CodeQueueFull)
-		expect.Equal(t, "the lines of each request", p.linesByRequest(), []int{1000, 1})
+		expect.Equal(t, "the lines of each request", p.linesByRequest(), []int{64, 256, 1})
 		expect.Equal(t, "rows", d.stats().Rows, 2400)
 		startRelay(t, d.box(a.Client), d.DB)
 		expect.Equal(t, "the jobs of the other queue", numbers(t, a.jobs("reports")), written.want)
