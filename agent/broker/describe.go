@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"sync"
 	"time"
@@ -35,7 +36,8 @@ func (b *describeBudget) isUsedUp() bool {
 func (b *describeBudget) charge(bytes int64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.paidUntil = time.Now().Add(max(time.Until(b.paidUntil), 0) + time.Duration(bytes)*time.Second/describeBytesPerSecond)
+	debt := max(time.Until(b.paidUntil), 0) + time.Duration(bytes)*time.Second/describeBytesPerSecond
+	b.paidUntil = time.Now().Add(min(debt, 2*describeBurst)) // a few failed reads must not stop all others for minutes
 }
 
 // Describe completes a message from [Referred] with the job's level, tenant, headers and time, which it reads from the
@@ -58,13 +60,13 @@ func (c *Client) describe(ctx context.Context, def *config.Queue, m *Message, bu
 	case <-ctx.Done():
 		return wire.Translate(ctx.Err())
 	}
-	if budget != nil && budget.isUsedUp() {
+	if budget != nil && (budget.isUsedUp() || ctx.Err() != nil) {
 		return nil
 	}
 	stored, err := c.wire.Read(ctx, c.names.Stream(m.Queue), wire.Look{Seq: m.Seq})
 	if stored == nil {
-		if budget != nil && err != nil { // the server may still send the payload
-			budget.charge(def.Limits.MaxPayload)
+		if budget != nil && err != nil { // the server may still load and send the payload, whose size is unknown
+			budget.charge(cmp.Or(def.Limits.MaxPayload, c.MaxPayload()))
 		}
 		return err
 	}
