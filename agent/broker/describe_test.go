@@ -23,6 +23,7 @@ func TestOptionalReadsThatTimeOutUseUpTheBudget(t *testing.T) {
 		_, err := watcher.Subscribe("$JS.API.STREAM.MSG.GET.>", func(*nats.Msg) { reads.Add(1) })
 		expect.Equal(t, "the error of the subscription", err, nil)
 		expect.Equal(t, "the error of the flush", watcher.Flush(), nil)
+		time.Sleep(time.Millisecond) // a freeze spares the connections of the same instant
 		r.nats.Freeze()
 		for range 100 {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
