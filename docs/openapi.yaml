@@ -1420,7 +1420,7 @@ components:
         lock_limit: {$ref: "#/components/schemas/LockLimit"}
         enqueued_at: {type: string, format: date-time}
         deadline: {type: string, format: date-time, description: when the lease ends}
-        fence: {type: integer, format: int64, description: "0, unless the queue has a single active consumer: then the number of its tenure"}
+        fence: {type: integer, format: int64, description: "0, unless the queue has a single active consumer: then a number that rises at each change of worker, and after each lost attempt"}
         content_type: {type: string}
         headers: {$ref: "#/components/schemas/Headers"}
         data: {type: string, description: the payload when it is valid UTF-8}
@@ -1807,6 +1807,7 @@ components:
         api_schedules: {type: integer, format: int64, description: "how many schedules were set through the API; a few seconds old"}
         subscription: {$ref: "#/components/schemas/Subscription"}
         failing_schedules: {type: integer, format: int64, description: "how many schedules of any origin have a last_error; a few seconds old"}
+        schedules_due: {type: boolean, description: "the leader may be about to publish the job of an overdue schedule, as after an outage"}
         warnings: {type: array, items: {type: string}}
         problems: {type: array, items: {$ref: "#/components/schemas/Problem"}, description: why the queue cannot serve}
         unknown: {type: boolean, description: "in a list: the leader did not answer, so the numbers mean nothing"}
