@@ -63,7 +63,7 @@ check: ## random operations, judged by the promises: SEED=first SEEDS=n RELEASE=
 	ALL_TESTS=1 LONG_TESTS=1 FAIRLEAD_SEED=$(SEED) FAIRLEAD_SEEDS=$(SEEDS) FAIRLEAD_RELEASE=$(RELEASE) $(GO_TEST) -tags long -count=1 -timeout 60m -v -parallel 8 -run '^$(TEST)$$' ./integration/recovery
 
 lint: ## golangci-lint, installed the first time
-	"$$(./.ci/tool golangci-lint)" run --allow-parallel-runners ./...
+	./.ci/lint-go
 
 FAIRLEAD := $(or $(FAIRLEAD_BINARY),go run ./cmd/agent)
 bench: ## throughput and latency, side by side: FAIRLEAD_BINARY=file

@@ -260,7 +260,7 @@ func TestBesideSlowJobsAQuietTenantHardlyWaits(t *testing.T) {
 		{"import-slow", 20, importSlow, 100 * time.Millisecond, never},
 	} {
 		t.Run(row.name, func(t *testing.T) {
-			if row.slots > 20 {
+			if row.slots >= 10 {
 				longtest.Only(t)
 			}
 			meets := func(def config.Queue) bool {
