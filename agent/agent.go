@@ -279,8 +279,9 @@ func (a *Agent) Drain(ctx context.Context) error {
 	}
 }
 
-// Stop shuts the agent down without waiting for running jobs. It returns those jobs to their queues, closes and removes
-// the sockets, and deletes the agent's heartbeats. Call [Agent.Drain] or [Agent.DrainToStop] first for a graceful shutdown.
+// Stop shuts the agent down without waiting for running jobs. It returns those jobs to their queues, unless they stay with
+// their workers for the next agent to adopt. It closes and removes the sockets, and deletes the agent's heartbeats.
+// Call [Agent.Drain] or [Agent.DrainToStop] first for a graceful shutdown.
 //
 // Stop blocks until the shutdown is complete, and ctx limits the wait at each step. It can be called several times.
 func (a *Agent) Stop(ctx context.Context) (err error) {

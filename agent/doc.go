@@ -38,5 +38,6 @@
 //     flight. If the queue stops having a single active consumer, the lease is kept until the jobs delivered under it
 //     are settled.
 //   - Drain stops new deliveries and lets apps settle their running jobs. Publishing works until the sockets close.
-//   - Stop leaves no goroutine and no socket file behind, and returns the jobs that apps still held to their queues.
+//   - Stop leaves no goroutine and no socket file behind. Jobs that apps still hold return to their queues, unless they
+//     stay with their workers for the next agent to adopt.
 package agent

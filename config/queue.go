@@ -90,7 +90,7 @@ type FairShare struct {
 	Weights map[string]Weight `yaml:"weights" keys:"tenant" items:"0 100000 tenants" range:"0.001 1000"`
 	// Share the queue's storage too: a tenant may hold as much of each store as is still free. Only stores with a size are shared.
 	Storage bool `yaml:"storage"`
-	// A busy tenant leaves free the slots that quiet tenants usually need, so that its slow or hanging jobs stop nobody. Workers must declare their slots, as the clients do.
+	// A busy tenant leaves free the slots that quiet tenants usually need, so that its slow or hanging jobs stop nobody. That begins once a second tenant has had a job. Workers must declare their slots, as the clients do.
 	SpareSlots bool `yaml:"spare_slots"`
 	// A tenant's slow jobs get only half of the slots that are left, until one of them has succeeded. So several tenants can hang without stopping the others. It needs `spare_slots`.
 	SlowStart bool `yaml:"slow_start"`

@@ -8,7 +8,8 @@ nats:
 
 queues:
   - name: default
-    # Tenants share the workers' time. One tenant can neither hold every slot, nor fill the queue's storage.
+    # Tenants share the workers' time. One tenant cannot fill the queue's storage.
+    # Once a second tenant has had a job, a tenant whose jobs hang also leaves slots free.
     fair_share: {by: time, spare_slots: true, slow_start: true, storage: true}
     priority_levels: [high, medium, low]   # a job without a priority is medium
     history: 24h                     # keep ended jobs and their results, for lookups
