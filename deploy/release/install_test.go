@@ -5,6 +5,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"testing"
 	"time"
 
@@ -73,4 +74,31 @@ func TestTheInstallLinesOfTheManual(t *testing.T) {
 		}
 		check(t, runCommand("", nil, "skopeo", "copy", "--all", "oci-archive:"+r.file("fairlead_%s_image_oci.tar", r.version), "dir:"+t.TempDir()))
 	})
+}
+
+func TestTheInstallLineForGoUnpacksThisPlatform(t *testing.T) {
+	platforms, err := choosePlatforms("all")
+	check(t, err)
+	r := &release{source: filepath.Join(t.TempDir(), "source"), dist: t.TempDir(), version: "1.0.0", time: time.Unix(1e9, 0), platforms: platforms}
+	check(t, clone(r.source))
+	check(t, os.WriteFile(r.file(noticesName), []byte(placeholderNotices), 0o644))
+	for _, p := range platforms {
+		check(t, os.MkdirAll(filepath.Dir(r.binary(p)), 0o755))
+		check(t, os.WriteFile(r.binary(p), []byte(p.os+"/"+p.arch), 0o755))
+	}
+	check(t, r.archives())
+
+	page, err := os.ReadFile("../../docs/install.md")
+	check(t, err)
+	line := regexp.MustCompile("(?m)^\\| Go \\| `([^`]*)`").FindSubmatch(page)
+	if line == nil {
+		t.Fatal("the page has no row for Go")
+	}
+	app := t.TempDir()
+	check(t, runCommand(app, []string{"DIST=" + r.dist}, "sh", "-c", string(line[1])))
+	got, err := os.ReadFile(filepath.Join(app, "fairlead"))
+	check(t, err)
+	if want := runtime.GOOS + "/" + runtime.GOARCH; string(got) != want {
+		t.Errorf("%s unpacks the binary for %s, want %s", line[1], got, want)
+	}
 }
