@@ -118,7 +118,7 @@ func TestWithTheSlowStartAQuietTenantHardlyWaits(t *testing.T) {
 	} {
 		for _, slots := range row.slots {
 			t.Run(fmt.Sprint(row.name, " on ", slots), func(t *testing.T) {
-				if slots > 20 {
+				if slots >= 10 {
 					longtest.Only(t)
 				}
 				both, spareOnly := runWorkload(t, initQueue(t), slots, row.load), runWorkload(t, spareOnlyQueue(t), slots, row.load)
