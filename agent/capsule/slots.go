@@ -160,7 +160,11 @@ func (c *Capsule) claimSlot(s *source, j *inflight.Job) *pull {
 	if c.stopped || c.draining {
 		return nil
 	}
-	for rank := range ranks {
+	first := rankSettled
+	if s.tenure != nil { // other queues need not search all pulls for this rank
+		first = rankActive
+	}
+	for rank := first; rank < ranks; rank++ {
 		for _, p := range c.pulls {
 			if c.rank(s, p) == rank && j.Assign(&s.load, p.worker) {
 				return p

@@ -58,6 +58,15 @@ func (m *Member) sendTransfers() {
 	}
 }
 
+// flushLeaves sends all waiting requests that leave a job, because the member is about to close.
+func (m *Member) flushLeaves() {
+	for _, t := range m.transfers.waiting {
+		if t.request.Leave {
+			m.ask(Request{Adopt: t.request}, func(*Answer) {}, nil)
+		}
+	}
+}
+
 // handleTransferAnswer completes a transfer, or queues it again if no leader was ready.
 func (m *Member) handleTransferAnswer(t transfer, a *Answer) {
 	ts, r := &m.transfers, t.request

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/fairlead/fairlead/agent/internal/member/inflight"
 	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/agent/queue"
 	"github.com/fairlead/fairlead/internal/expect"
@@ -56,4 +57,14 @@ func TestOneAdoptionLooksForALeaderAndTheOthersFollowInBatches(t *testing.T) {
 	expect.Equal(t, "the second batch", answerAll(ok, nil), MaxSettle-1)
 	expect.Equal(t, "the adopted jobs", adopted, jobs)
 	expect.Equal(t, "the open requests", len(m.openTakes), 0)
+}
+
+func TestAClosingMemberSendsEveryRequestToLeaveAJob(t *testing.T) {
+	w := &steppedWorld{answeringWorld: answeringWorld{now: time.Unix(1e9, 0)}}
+	m := NewMember(Options{World: w, Boot: "b", Watch: true})
+	for seq := range uint64(10) {
+		m.Transfer(Adopt{Seq: seq + 1, Leave: seq < 7}, func(queue.Status, *inflight.Job, *inflight.Attempt) {})
+	}
+	m.Close(func() {})
+	expect.Equal(t, "the requests", len(w.answers), 7)
 }

@@ -435,6 +435,7 @@ func (m *Member) Leader() string { return m.leaderID }
 // no longer leads.
 func (m *Member) Close(done func()) {
 	m.flushUpTo(math.MaxInt) // send the apps' remaining settlements
+	m.flushLeaves()
 	m.Unpark()
 	m.closed = true
 	m.resign(func() {
