@@ -28,17 +28,24 @@ func todaysTestFiles(t *testing.T, today string) map[string]bool {
 
 // removeRepeats deletes a release's Python or Node test files whose texts are in seen, and
 // adds the others to seen. These files need nothing of their release, so a repeat would run the same code against the
-// same client. A file with a correction stays, because the suite checks that each correction applies.
+// same client. A file with a correction stays, because the suite checks that each correction applies. So does a
+// file that another one imports.
 func removeRepeats(t *testing.T, pattern, release string, seen map[string]bool) {
 	t.Helper()
 	files, _ := filepath.Glob(pattern)
-	left := len(files)
-	for _, file := range files {
+	left, texts := len(files), make([]string, len(files))
+	for i, file := range files {
 		data, err := os.ReadFile(file)
 		if err != nil {
 			t.Fatal(err)
 		}
-		text := string(data)
+		texts[i] = string(data)
+	}
+	for i, file := range files {
+		text, imports := texts[i], "from "+strings.TrimSuffix(filepath.Base(file), ".py")+" import "
+		if slices.ContainsFunc(texts, func(other string) bool { return strings.Contains(other, imports) }) {
+			continue
+		}
 		if slices.ContainsFunc(corrections, func(c correction) bool { return c.release == release && strings.Contains(text, c.test) }) {
 			continue
 		}
@@ -60,6 +67,7 @@ func TestEachVersionOfATestFileRunsOnce(t *testing.T) {
 	}{
 		{"a new file", "a", "one", true},
 		{"an unchanged file", "b", "one", false},
+		{"a file that another uses with from a import x", "b", "one", true},
 		{"a changed file", "c", "two", true},
 		{"a corrected file", corrected.release, corrected.test, true},
 		{"the same file without its correction", "d", corrected.test, true},

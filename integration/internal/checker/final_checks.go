@@ -140,8 +140,13 @@ func (s *session) audit() {
 
 // compareCounts waits until the queue's counts agree with its lists of jobs and dead letters, and records a violation
 // on a timeout. It has to retry because counts can lag, and jobs can change state between two reads.
+//
+// A schedule can add a job each second. On a machine so busy that it does so between any two reads, no list can equal a count.
+// Each list must then lie between the counts before and after it.
 func (s *session) compareCounts(agent int) {
 	var why string
+	var counts []uint64 // of the waiting jobs, in each try
+	alwaysBetween := true
 	agree := s.await(func() bool {
 		jobs, letters := s.list(agent, selector{}, ""), s.listDead(agent)
 		status, ok := s.readStatus(agent)
@@ -151,11 +156,27 @@ func (s *session) compareCounts(agent int) {
 		var kept int
 		s.locked(func() { kept = len(s.held) })
 		why = describeMismatch(jobs.jobs, len(letters.jobs), kept, status)
+		if len(counts) > 0 {
+			alwaysBetween = alwaysBetween && liesBetween(jobs.jobs, len(letters.jobs), kept, counts[len(counts)-1], status)
+		}
+		counts = append(counts, status.Waiting)
 		return why == ""
 	})
-	if !agree {
+	if !agree && (!alwaysBetween || len(counts) < 2) {
 		s.addFinding(finding{promise: promiseCounts, text: fmt.Sprintf("for %v: %s", progressTimeout, why)})
 	}
+}
+
+// liesBetween reports whether the number of waiting jobs has risen from before to that of status, and the lists agree with a
+// number in that range.
+func liesBetween(jobs []api.Job, letters, held int, before uint64, status api.QueueStatus) bool {
+	after := status.Waiting
+	for status.Waiting = before; before < after && status.Waiting <= after; status.Waiting++ {
+		if describeMismatch(jobs, letters, held, status) == "" {
+			return true
+		}
+	}
+	return false
 }
 
 // describeMismatch describes how the queue's counts differ from the listed jobs and dead letters, or returns "" if they

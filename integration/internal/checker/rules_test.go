@@ -516,3 +516,13 @@ func TestCountsMustMatchLists(t *testing.T) {
 		}
 	}
 }
+
+func TestAListMayLieBetweenTwoCountsOnlyIfTheyRise(t *testing.T) {
+	jobs := []api.Job{{State: api.JobWaiting}, {State: api.JobWaiting}}
+	for counts, between := range map[[2]uint64]bool{{1, 3}: true, {2, 3}: true, {3, 4}: false, {0, 1}: false, {3, 3}: false, {3, 1}: false} {
+		status := api.QueueStatus{QueueSummary: api.QueueSummary{Waiting: counts[1]}}
+		if got := liesBetween(jobs, 0, 0, counts[0], status); got != between {
+			t.Errorf("%v: %v, want %v", counts, got, between)
+		}
+	}
+}
