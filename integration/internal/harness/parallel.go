@@ -20,14 +20,14 @@ var (
 	buildSlot    *semaphore // builds of the programs that tests run
 )
 
-// initLimits creates the limits. By default, four tests run at a time for each core, because most tests spend their time
+// initLimits creates the limits. By default, twice as many tests run at a time as there are cores, because most tests spend their time
 // waiting for leases and delays to end. The -parallel flag overrides that.
 func initLimits(privateDir string) {
 	flag.Parse()
 	given := false
 	flag.Visit(func(f *flag.Flag) { given = given || f.Name == "test.parallel" })
 	if !given {
-		_ = flag.Set("test.parallel", strconv.Itoa(4*runtime.GOMAXPROCS(0))) // the name is go test's own
+		_ = flag.Set("test.parallel", strconv.Itoa(2*runtime.GOMAXPROCS(0))) // the name is go test's own
 	}
 	parallel, _ := strconv.Atoi(flag.Lookup("test.parallel").Value.String()) // it is an int flag
 
