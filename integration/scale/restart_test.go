@@ -21,14 +21,15 @@ import (
 )
 
 // loadedStops lists the ways in which an agent ends. SIGTERM comes last, because it cuts the jobs off beside a cluster.
+// So would the end of a command, if the heartbeat of a killed agent made it seem that another agent could take them.
 var loadedStops = []struct {
 	name   string
 	flags  []string
 	signal syscall.Signal
 }{
 	{"an announced restart", []string{"--sigint-restarts"}, syscall.SIGINT},
-	{"a kill", nil, syscall.SIGKILL},
 	{"the end of a command", []string{"--", "sleep", "3600"}, syscall.SIGTERM},
+	{"a kill", nil, syscall.SIGKILL},
 	{"SIGTERM", nil, syscall.SIGTERM},
 }
 
@@ -47,6 +48,7 @@ func startLoadedWorker(t *testing.T, a *harness.Agent, slots int) *loadedWorker 
 		select {
 		case <-ctx.Done():
 			w.revocations.Add(1)
+			return client.RetryAfter(0, ctx.Err())
 		case <-t.Context().Done():
 		}
 		return nil
@@ -94,7 +96,7 @@ func restartUnderLoad(t *testing.T, cluster bool, jobs, size int) (opening, slow
 		took := time.Since(began)
 		opening, slowest = max(opening, began.Sub(launched)), max(slowest, took)
 		isCutOff := cluster && stop.name == "SIGTERM"
-		harness.Eventually(t, "the worker has all its jobs after "+stop.name, 5*time.Minute, func() bool {
+		harness.Eventually(t, "the worker has all its jobs after "+stop.name, time.Minute, func() bool {
 			var list api.WorkerList
 			a.AdminCall("GET", "/v1/workers", "", &list)
 			return len(list.Workers) == 1 && list.Workers[0].Running == jobs
