@@ -33,6 +33,19 @@ capsules: [{name: main, queues: [jobs], concurrency: 10}]
 	const keys = 5
 	kills := harness.BySize(10, 3)
 	count, stop := harness.NewKeyCount(), make(chan struct{})
+	// On a busy machine, the short jobs below may never overlap. So one key reaches its cap first.
+	total := 2
+	for i := range total {
+		p.At(0).Publish("jobs", fmt.Sprint(i), "Fairlead-Key", "k0")
+	}
+	held := p.At(0).App("main").Hold(total)
+	for _, d := range held {
+		count.Add(d.Key, 1)
+	}
+	for i, d := range held {
+		count.Add(d.Key, -1)
+		p.Settle(0, &held[i], api.Settlement{Result: api.Ack})
+	}
 	var apps sync.WaitGroup
 	for i := range 12 {
 		apps.Go(func() {
@@ -44,7 +57,6 @@ capsules: [{name: main, queues: [jobs], concurrency: 10}]
 			})
 		})
 	}
-	total := 0
 	for range kills {
 		for i := range 40 * keys {
 			p.At(i).Publish("jobs", fmt.Sprint(total+i), "Fairlead-Key", fmt.Sprint("k", i%keys))
