@@ -98,7 +98,15 @@ var storageTrials = []struct {
 
 func floodJobs(q *sharedQueue, path string, sendQuiet func()) {
 	accepted := q.offer(1, path, api.HeaderID, "first")
-	q.flood(func() { accepted += q.offer(60, path) })
+	q.flood(func() {
+		for range 60 {
+			// An agent cannot count another one's events until NATS has copied them, as docs/storage-reference.md says.
+			if path != publishPath && len(q.agents) > 1 {
+				harness.Eventually(q.T, "the events are copied", harness.Timeout, func() bool { return q.tenant("busy").Waiting >= uint64(accepted) })
+			}
+			accepted += q.offer(1, path)
+		}
+	})
 	harness.Eventually(q.T, "the jobs have arrived", harness.Timeout, func() bool { return q.holding("busy", api.StoreJobs).Held.Count == int64(accepted) })
 	q.wantAtShare(api.StoreJobs, 40, "limits")
 	harness.Equal(q.T, "accepted repeats of a stored id", q.offer(3, path, api.HeaderID, "first"), 3)
