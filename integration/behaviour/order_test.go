@@ -129,7 +129,16 @@ func (s *orderScene) wantStandby() {
 }
 
 // The second queue can fill the workers until the capsule has the lease. From then on, one worker runs job after job.
+//
+// A full capsule releases the lease after a second. So the bound needs a slot that comes free within a second of another, and
+// the second queue's jobs end one after the other.
 func (s *orderScene) wantOneActiveWorker() {
+	s.duration = func(m *client.Message) time.Duration {
+		if m.Key == "second" {
+			return s.job + time.Duration(m.Seq%uint64(s.slots))*20*time.Millisecond
+		}
+		return s.job
+	}
 	s.publish("q", "ledger", "medium", 10)
 	s.fillSecondQueue()
 	s.workMain()
