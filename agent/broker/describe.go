@@ -17,7 +17,7 @@ import (
 const (
 	maxDescribeReads = 8
 	// Optional reads get describeBytesPerSecond, and may be ahead of that rate by describeBurst.
-	describeBytesPerSecond = 1 << 20
+	describeBytesPerSecond = 8 << 20
 	describeBurst          = 8 * time.Second
 )
 

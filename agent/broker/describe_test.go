@@ -25,15 +25,15 @@ func TestOptionalReadsThatTimeOutUseUpTheBudget(t *testing.T) {
 		expect.Equal(t, "the error of the flush", watcher.Flush(), nil)
 		time.Sleep(time.Millisecond) // a freeze spares the connections of the same instant
 		r.nats.Freeze()
-		for range 100 {
+		for range 200 {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
 			r.TryDescribe(ctx, &r.q, m)
 			cancel()
 		}
 		r.nats.Thaw()
 		time.Sleep(describeBurst + time.Second)
-		if n := reads.Load(); n == 0 || n > 9 {
-			t.Errorf("%d reads reached the server, want 1 to 9", n)
+		if n := reads.Load(); n == 0 || n > 65 { // each is charged the server's max_payload of 1 MiB
+			t.Errorf("%d reads reached the server, want 1 to 65", n)
 		}
 		r.TryDescribe(t.Context(), &r.q, m)
 		expect.Equal(t, "the tenant once the budget is back", m.Key, "acme")

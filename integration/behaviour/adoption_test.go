@@ -81,12 +81,23 @@ func TestAdoptedJobsKeepTheirTenantIDAndKind(t *testing.T) {
 	}
 }
 
+// Only a stop leaves a note, so after a kill the ids and kinds must be read together with the payloads.
+func TestLargeJobsKeepTheirIDAndKindThroughAKill(t *testing.T) {
+	harness.Virtually(t, func(t *testing.T) {
+		s := startAdoptionScene(t, "", 60, 1_000_000)
+		s.restart(killed, func() {})
+		s.reconnect()
+		_, fully := s.described()
+		harness.Equal(t, "the jobs that the worker's list describes", fully, 60)
+	})
+}
+
 func TestAdoptionDoesNotReadEveryPayload(t *testing.T) {
-	const jobs = 40
+	const jobs = 100
 	for name, c := range map[string]struct {
 		cause            agent.StopCause
 		mostReads, fully int
-	}{"a restart": {agent.StopToRestart, 4, jobs}, "a kill": {killed, 16, 0}} { // a new leader reads a few jobs to check the stream
+	}{"a restart": {agent.StopToRestart, 4, jobs}, "a kill": {killed, 80, 60}} { // a new leader reads a few jobs to check the stream
 		harness.RunVirtually(t, name, func(t *testing.T) {
 			s := startAdoptionScene(t, "", jobs, 1_000_000)
 			s.a.Step(s.jobs[0], "first", "1")
