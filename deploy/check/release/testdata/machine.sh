@@ -42,7 +42,7 @@ create)
 emulate)
 	accelerator=tcg
 	[ ! -w /dev/kvm ] || accelerator=kvm
-	exec qemu-system-x86_64 -accel $accelerator -cpu max -smp 2 -m 2G -nodefaults -display none -serial "file:$MACHINE/console" \
+	exec qemu-system-x86_64 -accel "${ACCELERATOR:-$accelerator}" -cpu max -smp 2 -m 2G -nodefaults -display none -serial "file:$MACHINE/console" \
 		-kernel "$DEBIAN/root/vmlinuz" -initrd "$DEBIAN/root/initrd.img" -append 'root=/dev/vda rw console=ttyS0 quiet mitigations=off' \
 		-drive "file=$MACHINE/disk,format=raw,if=virtio" -device virtio-rng-pci \
 		-nic "user,model=virtio-net-pci,restrict=on,hostfwd=tcp:127.0.0.1:$PORT-:22"
