@@ -164,14 +164,14 @@ func TestTheFenceStaysWithinTheReservedNumbers(t *testing.T) {
 }
 
 // The neighbour has been busy with a later queue for long. No pull is open between the ack and the active worker's next pull.
-func TestTheLeaseOutlastsThePauseAfterASlowJob(t *testing.T) {
+func TestTheLeaseOutlastsTheGapAfterASlowJob(t *testing.T) {
 	withTwoWorkers(t, 9, func(r *rig, _, b *rigWorker, first *broker.Message) {
 		r.publish("later", 1)
 		time.Sleep(2 * yieldAfter)
 		b.want("the neighbour's job", "later1 fence 0")
 		r.ack(first)
 		time.Sleep(activePatience - time.Millisecond)
-		expect.Equal(t, "the lease is wanted in the pause", r.wanted("single"), true)
+		expect.Equal(t, "the lease is wanted in the gap", r.wanted("single"), true)
 		time.Sleep(2 * time.Millisecond)
 		expect.Equal(t, "the lease is wanted after a longer silence", r.wanted("single"), false)
 	})

@@ -46,11 +46,11 @@ func (c *Capsule) hasDemand(now time.Time) bool {
 	return len(c.pulls) > 0 || c.working || !c.lastActive.IsZero() && now.Sub(c.lastActive) <= demandTimeout
 }
 
-// notePause records the end of a job of a single active consumer. The next pull follows a moment later.
-func (s *source) notePause(now time.Time) {
+// noteJobEnd records the end of a job of a single active consumer. The next pull follows a moment later.
+func (s *source) noteJobEnd(now time.Time) {
 	running := s.def.SingleActiveConsumer && s.load.Jobs() > 0
 	if s.wasRunning && !running {
-		s.pauseEndsAt = now.Add(activePatience)
+		s.keepLeaseUntil = now.Add(activePatience)
 	}
 	s.wasRunning = running
 }
@@ -58,7 +58,7 @@ func (s *source) notePause(now time.Time) {
 // wantsLease reports whether the capsule wants the consumer lease of queue s, which is the exclusive right to consume
 // that queue. It does while a job or a request for jobs is in flight for the queue. It also does while an app is
 // present and able to serve the queue; the demand argument says whether an app is present. If the app is busy with
-// other queues, the capsule leaves the lease to other consumers, but not in the pause between two of the queue's jobs. It
+// other queues, the capsule leaves the lease to other consumers, but not in the gap between two of the queue's jobs. It
 // also releases a lease whose fences it has used up.
 func (c *Capsule) wantsLease(s *source, demand bool, now time.Time) bool {
 	if !s.def.SingleActiveConsumer {
@@ -67,7 +67,7 @@ func (c *Capsule) wantsLease(s *source, demand bool, now time.Time) bool {
 	busy := c.working && len(c.pulls) == 0 && now.Sub(c.lastOpenPull) > yieldAfter
 	// The app pulls constantly, but other queues use up all of its credit.
 	flooded := !c.isRoundRobin() && !s.passedOverSince.IsZero() && now.Sub(s.passedOverSince) > yieldAfter && (c.working || now.Sub(c.lastWorking) <= yieldAfter)
-	yields := (busy || flooded) && !now.Before(s.pauseEndsAt)
+	yields := (busy || flooded) && !now.Before(s.keepLeaseUntil)
 	return s.wasRunning || c.activeSource == s || demand && !c.draining && !yields && !s.active.hasUsedUp(s.tenure)
 }
 
