@@ -62,9 +62,26 @@ class SyncJob < ActiveJob::Base
   end
 end
 
+# These two follow the recipe for Rails in docs/workflows.md. The test decides whether page 1 fails.
+class PageJob < ActiveJob::Base
+  limits_concurrency key: ->(book, *) { book }, group: "book", to: 1_000_000
+
+  def perform(_book, page)
+    raise IOError if page == 1 && RELEASE.pop == :fail
+
+    RUNS << page
+  end
+end
+
+class BindJob < ActiveJob::Base
+  limits_concurrency key: ->(book) { book }, group: "book", to: 1
+
+  def perform(_book) = RUNS << :bound
+end
+
 class ConcurrencyTest < Minitest::Test
   def setup
-    @agent = Agent.new(default: { fair_share: true, history: "1h" }, other: {})
+    @agent = Agent.new(default: { fair_share: true, history: "1h", retry: { backoff: ["100ms"] } }, other: {})
     Fairlead.configure do |c|
       c.socket = @agent.socket
       c.logger = Log.new
@@ -116,6 +133,19 @@ class ConcurrencyTest < Minitest::Test
 
     assert_equal [["RenameJob/old", 3]] * 4, locks(job)
     assert_equal ["ExportJob/child"], Fairlead.jobs("default", kind: "ExportJob").map(&:lock)
+  end
+
+  def test_a_completion_job_waits_for_a_child_that_the_queue_retries
+    first, = (1..3).map { |page| PageJob.perform_later("atlas", page) }
+    BindJob.perform_later("atlas")
+    working(worker) do
+      eventually("the other pages have ended") { Fairlead.jobs("default", state: "done").count == 2 }
+      RELEASE << :fail << :succeed
+      @agent.await_empty("default")
+    end
+
+    assert_equal [1, :bound], runs.drop(2)
+    assert_equal 2, stored(first).first.attempts.size
   end
 
   def test_discard_drops_jobs_until_the_first_has_ended
