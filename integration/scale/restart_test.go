@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -20,16 +21,20 @@ import (
 	"github.com/fairlead/fairlead/internal/scaletest"
 )
 
-// loadedStops lists the ways in which an agent ends. SIGTERM comes last, because it cuts the jobs off beside a cluster.
-// So would the end of a command, if the heartbeat of a killed agent made it seem that another agent could take them.
-var loadedStops = []struct {
+// A loadedStop is a way in which an agent ends. Without a signal, the agent's embedded server is deadlocked.
+type loadedStop struct {
 	name   string
 	flags  []string
 	signal syscall.Signal
-}{
+}
+
+// loadedStops lists the ways in which an agent ends. SIGTERM comes last, because it cuts the jobs off beside a cluster.
+// So would the end of a command, if the heartbeat of a killed agent made it seem that another agent could take them.
+var loadedStops = []loadedStop{
 	{"an announced restart", []string{"--sigint-restarts"}, syscall.SIGINT},
 	{"the end of a command", []string{"--", "sleep", "3600"}, syscall.SIGTERM},
 	{"a kill", nil, syscall.SIGKILL},
+	{"the exit for a stuck server", nil, 0},
 	{"SIGTERM", nil, syscall.SIGTERM},
 }
 
@@ -65,13 +70,15 @@ func startLoadedWorker(t *testing.T, a *harness.Agent, slots int) *loadedWorker 
 // longest from then until a new job starts. The first is mostly an embedded server's, which reads the jobs of the last
 // minutes when it opens its store. The last result is the highest peak of memory of the agents that adopted the jobs.
 func restartUnderLoad(t *testing.T, cluster bool, jobs, size int) (opening, slowest time.Duration, peakMiB int) {
-	settings := harness.Settings{Dir: harness.TempDir(t), Flags: loadedStops[0].flags}
+	stops, address := slices.Clone(loadedStops), fmt.Sprint("127.0.0.1:", harness.FreePort(t))
+	settings := harness.Settings{Dir: harness.TempDir(t), Embedded: "listen: " + address, Flags: stops[0].flags}
 	if release := os.Getenv("FAIRLEAD_RELEASE"); release != "" {
 		settings.Binary = harness.ReleasedAgent(t, release)
 	}
 	replicas := 1
 	if cluster {
 		settings.NATS, replicas = harness.StartCluster(t).URL, harness.ClusterSize
+		stops = slices.DeleteFunc(stops, func(stop loadedStop) bool { return stop.signal == 0 })
 	}
 	settings.YAML = fmt.Sprintf("agent: {drain_timeout: 1s}\nqueues: [{name: q, storage: {replicas: %d}, history: 1h, steps: true, priority_levels: 2, default_priority: 1, "+
 		"fair_share: {by: time, spare_slots: true, slow_start: true}}]\n", replicas)
@@ -81,10 +88,16 @@ func restartUnderLoad(t *testing.T, cluster bool, jobs, size int) (opening, slow
 		a.Publish("q", strings.Repeat("x", size), api.HeaderKey, fmt.Sprint("t", i), api.HeaderKind, "long")
 	}
 	harness.Eventually(t, "all jobs run", 5*time.Minute, func() bool { return w.starts.Load() == int64(jobs) })
-	for i, stop := range loadedStops {
-		a.Signal(stop.signal)
-		a.Wait(time.Minute)
-		settings.Flags = loadedStops[(i+1)%len(loadedStops)].flags
+	for i, stop := range stops {
+		if stop.signal == 0 {
+			harness.DeadlockServer(t, a, address)
+			a.Wait(2 * time.Minute)
+			harness.WantText(t, a.Stderr.String(), "the embedded NATS server is stuck")
+		} else {
+			a.Signal(stop.signal)
+			a.Wait(time.Minute)
+		}
+		settings.Flags = stops[(i+1)%len(stops)].flags
 		launched := time.Now()
 		a = harness.StartAgent(t, settings)
 		began := time.Now()
