@@ -1391,6 +1391,13 @@ components:
         headers: {$ref: "#/components/schemas/Headers"}
         cost: {minimum: 0, maximum: 1000000000, description: "what the job will use: a whole number or its text. Default: 1"}
         timeout: {$ref: "#/components/schemas/Duration"}
+        priority_scale:
+          type: string
+          enum: [nearest, reversed, relative]
+          description: >-
+            makes the priority any whole number, which the agent maps to a level. nearest: 0 is the highest level. reversed: 0 is the
+            lowest level. relative: 0 is the default level, 100 the highest and -100 the lowest
+        plan_optional: {type: boolean, description: "if true, a queue that lacks the plan takes the job without it"}
     BatchResult:
       type: object
       description: either what was stored, or the error of this line

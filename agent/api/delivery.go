@@ -197,7 +197,22 @@ type BatchMessage struct {
 	Timeout     string            `json:"timeout,omitempty"`
 	ContentType string            `json:"content_type,omitempty"`
 	Headers     map[string]string `json:"headers,omitempty"`
+
+	// These two are for a publisher that cannot ask for the queue's settings. Agents up to 1.2.0 refuse them.
+	PriorityScale PriorityScale `json:"priority_scale,omitempty"` // how Priority, a whole number, maps to the queue's levels
+	PlanOptional  bool          `json:"plan_optional,omitempty"`  // a queue that lacks Plan takes the job without it
 }
+
+// PriorityScale says how a framework's priority maps to the levels of a queue. Every whole number has a level. With the zero
+// value, the priority must be a level itself.
+type PriorityScale string
+
+// The scales of a priority.
+const (
+	ScaleNearest  PriorityScale = "nearest"  // 0 is the highest level, and a number beyond the levels gets the nearest one
+	ScaleReversed PriorityScale = "reversed" // the same, but 0 is the lowest level
+	ScaleRelative PriorityScale = "relative" // 0 is the default level, 100 the highest and -100 the lowest
+)
 
 // Published is the response to the publish of a single job.
 type Published struct {

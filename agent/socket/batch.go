@@ -142,14 +142,15 @@ func (b *batch) parse(l *batchLine) broker.Publication {
 	if l.err != nil {
 		return broker.Publication{}
 	}
-	p, err := parseLine(b.queue, l.text, b.payloadLimit())
+	d, err := parseLine(b.queue, l.text, b.payloadLimit())
 	if err != nil {
 		l.err = b.toAPIError(err)
 		return broker.Publication{}
 	}
-	b.warnMissingKey(&p)
-	b.markFollowUp(&p, b.token) // the batch can outlast the delivery
-	return p
+	b.warnMissingKey(&d.Publication)
+	b.warnMissingLevel(d)
+	b.markFollowUp(&d.Publication, b.token) // the batch can outlast the delivery
+	return d.Publication
 }
 
 // waitForCapacity blocks until the batch has room to publish one more line. A batch limits both the bytes and the

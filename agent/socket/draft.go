@@ -36,7 +36,8 @@ type draft struct {
 	queue          *config.Queue
 	delay, at, ttl string
 	hasLockLimit   bool
-	headerBytes    int // total size of the application headers
+	lacksLevel     bool // the queue has no level for the scaled priority, so Level is the nearest one
+	headerBytes    int  // total size of the application headers
 }
 
 func newDraft(q *config.Queue) *draft {

@@ -41,6 +41,7 @@ func FuzzBatchLine(f *testing.F) {
 		`{"data":"text"}`, `{"data_base64":"AAE="}`, `{"data":{"a":[1]},"priority":2,"key":"k","weight":1.5,"id":"x","ttl":"5s"}`,
 		`{"data":"x","priority":3}`, `{"data":"x","priority":-1}`, `{"data":"x","key":"\u0000*.>"}`, `{"data":"x","weight":"NaN"}`, `{"data":"x","weight":1e9}`,
 		`{"data":"x","headers":{"Nats-Msg-Id":"1","a\r\nb":"c"}}`, `{"data":"x","delay":"-5s"}`, `{"data":"x","at":"2026-11-29T12:00:00Z"}`, `{}`, `[`, `null`, `{"data":"x"}{}`,
+		`{"data":"x","priority":-70,"priority_scale":"relative","plan":"p","plan_optional":true}`,
 	} {
 		f.Add([]byte(s))
 	}
@@ -50,7 +51,7 @@ func FuzzBatchLine(f *testing.F) {
 		if err != nil {
 			return
 		}
-		checkPublicationSafe(t, q, p)
+		checkPublicationSafe(t, q, p.Publication)
 		if len(p.Data) > 1<<10 {
 			t.Errorf("%d bytes were accepted, of 1024", len(p.Data))
 		}

@@ -11,7 +11,6 @@ import (
 	"unicode/utf8"
 
 	"github.com/fairlead/fairlead/agent/api"
-	"github.com/fairlead/fairlead/agent/broker"
 	"github.com/fairlead/fairlead/config"
 	"github.com/fairlead/fairlead/internal/parse"
 )
@@ -43,6 +42,8 @@ type lineFields struct {
 	ContentType    string                     `json:"content_type"`
 	HyphenatedType string                     `json:"content-type"`
 	Headers        map[string]json.RawMessage `json:"headers"`
+	PriorityScale  api.PriorityScale          `json:"priority_scale"`
+	PlanOptional   bool                       `json:"plan_optional"`
 }
 
 // readFields copies all fields of a batch line except the payload into the draft. Each field is parsed like the
@@ -93,29 +94,32 @@ func quoteBool(raw json.RawMessage) json.RawMessage {
 }
 
 // parseLine parses and validates one line of a batch for queue q. limit is the maximum payload size in bytes.
-func parseLine(q *config.Queue, text []byte, limit int64) (p broker.Publication, err error) {
+func parseLine(q *config.Queue, text []byte, limit int64) (*draft, error) {
 	text = bytes.TrimPrefix(text, []byte(parse.ByteOrderMark)) // on any line, since files get concatenated
 	if !utf8.Valid(text) {
-		return p, badRequest("the line is not valid UTF-8: %s", cmp.Or(utf16Hint(text), "save the file as UTF-8, and put binary data into data_base64"))
+		return nil, badRequest("the line is not valid UTF-8: %s", cmp.Or(utf16Hint(text), "save the file as UTF-8, and put binary data into data_base64"))
 	}
 	m, err := decodeLine(text)
 	if err != nil {
-		return p, badRequest("the line is not a valid job: %s", cmp.Or(utf16Hint(text), lineHint(text, err)))
+		return nil, badRequest("the line is not a valid job: %s", cmp.Or(utf16Hint(text), lineHint(text, err)))
 	}
 	d := newDraft(q)
+	if err := d.resolveMarks(&m); err != nil {
+		return nil, err
+	}
 	if err := d.readFields(&m); err != nil {
-		return p, err
+		return nil, err
 	}
 	if err := d.readData(&m); err != nil {
-		return p, err
+		return nil, err
 	}
 	if int64(len(d.Data)) > limit {
-		return p, payloadTooLarge(q, limit)
+		return nil, payloadTooLarge(q, limit)
 	}
 	if err := d.extractKey(nil); err != nil {
-		return p, err
+		return nil, err
 	}
-	return d.Publication, d.finalize(time.Now())
+	return d, d.finalize(time.Now())
 }
 
 // scalarText returns the text of a JSON string or number. It returns "" for an absent or null value. field names the

@@ -214,6 +214,9 @@ func (q *queue) batchLine(line []byte) api.BatchResult {
 	if err := json.Unmarshal(line, &in); err != nil {
 		return api.BatchResult{Error: badRequest(err)}
 	}
+	if in.PriorityScale != "" {
+		return api.BatchResult{Error: badRequest(errors.New("the fake agent cannot resolve a priority_scale: test this job with a real agent"))}
+	}
 	level, bad := q.agent.parseLevel(strings.Trim(string(in.Priority), `"`))
 	if bad != nil {
 		return api.BatchResult{Error: bad}
