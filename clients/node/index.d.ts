@@ -270,6 +270,24 @@ export interface CallOptions {
  */
 export function publishBatch(queue: string, messages: Iterable<BatchMessage>, options?: CallOptions): Promise<BatchResult[]>;
 
+/** The values for `insert into outbox (queue, tenant, payload, options)`, in that order. The last two are JSON text. */
+export interface OutboxRow {
+  queue: string;
+  tenant: string;
+  /** Always `null`: the data is in the options, where jsonb cannot change it. */
+  payload: string;
+  options: string;
+}
+
+/**
+ * Returns the row that becomes the job which {@link publish} would store for the same arguments. It does no I/O. A job without an `id` gets that
+ * of its row.
+ *
+ * Throws a {@link FairleadError} if no agent would accept the job. It cannot check what depends on the agent's configuration, such as the
+ * queue's existence, its levels, its plans and its size limit.
+ */
+export function outboxRow(queue: string, data: unknown, options?: Omit<PublishOptions, 'socket'>): OutboxRow;
+
 export type JobState = 'delayed' | 'waiting' | 'running' | 'retrying' | 'done' | 'dead' | 'cancelled' | 'expired' | 'evicted' | 'purged' | 'replaced';
 
 /** Why a job has paused between its steps. */
@@ -410,6 +428,8 @@ export interface JobDefinition<In = unknown, Out = unknown, ParsedIn = Stored<In
   readonly publish: (payload: In, options?: Omit<PublishOptions, 'kind' | 'contentType'>) => Promise<Published>;
   /** Stores jobs as {@link publishBatch} does. If any payload is not valid, it rejects as `publish` does, and sends nothing. */
   readonly publishBatch: (messages: Iterable<{ data: In } & Omit<PublishOptions, 'kind' | 'contentType' | 'socket'>>, options?: CallOptions) => Promise<BatchResult[]>;
+  /** Validates a payload as `publish` does, and resolves with its {@link outboxRow}. */
+  readonly outboxRow: (payload: In, options?: Omit<PublishOptions, 'kind' | 'contentType' | 'socket'>) => Promise<OutboxRow>;
   /** Validates a payload as `publish` does, and sets a {@link schedule} that publishes it. */
   readonly schedule: (name: string, payload: In, options: ScheduleTimes & Omit<PublishOptions, 'kind' | 'contentType' | 'id' | 'delay' | 'at' | 'replace'>) => Promise<Schedule>;
   /** Makes a handler whose return value is the job's output. A job with an invalid payload is rejected. An invalid output fails the attempt. */

@@ -10,6 +10,7 @@ const { log } = require('./log.js');
 const { publish } = require('./publish.js');
 const { readRetry, setRetry } = require('./retries.js');
 const { describeLoss, encodeTyped, withDefaults } = require('./round-trip.js');
+const { outboxRow } = require('./rows.js');
 const { schedule } = require('./schedules.js');
 const { checkSchema, validate } = require('./schemas.js');
 const { signal } = require('./signalling.js');
@@ -64,6 +65,7 @@ function defineJob(queue, kind, { input, output, retry, ...unknown } = {}) {
       }
       return publishBatch(queue, drafts, options);
     },
+    outboxRow: async (payload, options = {}) => outboxRow(queue, ...await draft(payload, options)),
     schedule: async (name, payload, options) => schedule(queue, name, ...await draft(payload, options)),
     handle(handler) {
       if (typeof handler !== 'function' || types.isGeneratorFunction(/** @type {unknown} */ (handler))) {

@@ -32,6 +32,7 @@ from .messages import AsyncMessage, Message
 from .plans import set_plan
 from .publishing import Published, publish
 from .retries import Retry
+from .rows import OutboxRow, outbox_row
 from .scheduling import Schedule, schedule, schedules, unschedule
 from .signalling import Signalled
 from .signalling import signal as signal  # not in __all__, because "import *" would hide the standard module
@@ -49,4 +50,5 @@ __all__ = [
     "Emitted", "emit", "emit_async",
     "Paused", "Step", "set_plan", "set_plan_async",
     "AwaitedSignal", "Signalled", "signal_async",
+    "OutboxRow", "outbox_row",
 ]  # fmt: skip

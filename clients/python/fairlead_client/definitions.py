@@ -18,6 +18,7 @@ from .messages import AsyncMessage, Message
 from .outcome import with_cause
 from .publishing import Published, publish
 from .retries import Retry
+from .rows import OutboxRow, outbox_row
 from .scheduling import Schedule, schedule
 from .schemas import Schema
 from .signalling import Signalled, signal
@@ -72,6 +73,10 @@ class JobDefinition(Generic[In, Out]):
     async def publish_batch_async(self, jobs: Iterable[tuple[In, Mapping[str, Any]]], *, socket: str | None = None) -> list[BatchResult]:
         """Like :meth:`publish_batch`, for asyncio."""
         return await in_thread(partial(self.publish_batch, jobs, socket=socket))
+
+    def outbox_row(self, payload: In, **options: Any) -> OutboxRow:
+        """Validate a payload as :meth:`publish` does, and return its job as :func:`outbox_row` does."""
+        return outbox_row(self.queue, **self._draft(payload, options))
 
     def schedule(self, name: Name, payload: In, **options: Any) -> Schedule:
         """Validate a payload as :meth:`publish` does, and set a schedule that publishes it. It takes the options of :func:`schedule`."""

@@ -4,6 +4,7 @@ require "forwardable"
 
 require_relative "fairlead/client"
 require_relative "fairlead/configuration"
+require_relative "fairlead/row"
 require_relative "fairlead/signals"
 require_relative "fairlead/version"
 require_relative "fairlead/worker"
@@ -30,6 +31,15 @@ module Fairlead
     # Client#emit. Without a key, the tenant is the one that event_fair_share names, or else that of the running Active Job.
     def emit(topic, data = "", **options)
       client.emit(topic, data, **Event.new(topic: Event.topic_of(topic), data:, options:).options_with_tenant)
+    end
+
+    # Returns the row that becomes the job which +publish+ would store for the same arguments. It does no I/O. The row is a hash of text for
+    # the columns +queue+, +tenant+, +payload+ and +options+ of the table +outbox+. A job without an +id+ gets that of its row.
+    #
+    # It raises Error if no agent would accept the job. It cannot check what depends on the agent's configuration, such as the queue's
+    # existence, its levels, its plans and its size limit.
+    def outbox_row(queue, data = "", **options)
+      Row.build(queue, Draft.new(data, **options))
     end
 
     def configure
