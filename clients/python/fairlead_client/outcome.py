@@ -89,7 +89,8 @@ def _verdict(message: Message, problem: BaseException | None) -> Settlement:
     if (rejected or last) and not meant and LOGGED not in vars(verdict):
         _report(message, headline, logging.ERROR, problem, **cause)
     else:
-        _report(message, headline, logging.WARNING, **cause)
+        unstored = in_except or verdict.__cause__ is not None and TRACEBACK not in reason  # a long text leaves no room for its cause
+        _report(message, headline, logging.WARNING, problem if unstored else None, **cause)
     return {"result": "reject", "reason": reason, **cause} if rejected else {"result": "nack", "delay": spelled(verdict.delay), "reason": reason}
 
 

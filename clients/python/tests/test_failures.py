@@ -7,7 +7,7 @@ from contextvars import ContextVar
 from dataclasses import dataclass
 from unittest import mock
 
-from fairlead_client import Reject, Retry, RetryAfter, Worker, define_job, failure_log, publish
+from fairlead_client import Reject, Retry, RetryAfter, Snooze, Worker, define_job, failure_log, publish
 from fairlead_client.outcome import settlement
 from fairlead_client.testing import message
 from test_worker import PATIENCE, Agent, Case
@@ -82,6 +82,39 @@ class TestReports(Case):
                 reason = settlement(message(attempt=5), raised)["reason"]
             self.assertIn("ConnectionError: no route", logging.Formatter().format(records.all[-1]))
             self.assertEqual((reason, records.all[-1].levelname), ("code", "ERROR"))
+
+    def settle_in_except(self, verdict, chain=lambda verdict, error: None):
+        """Return the stored text of a first attempt's verdict, and the level and the whole text of its one line in the log."""
+        with self.assertLogs("fairlead_client", "INFO") as logs:
+            try:
+                try:
+                    raise ConnectionError("no route")
+                except ConnectionError as error:
+                    chain(verdict, error)
+                    raise verdict  # noqa: B904
+            except Exception as raised:
+                reason = settlement(message(), raised)["reason"]
+        [record] = logs.records
+        return reason, record.levelname, logging.Formatter().format(record)
+
+    def test_the_warning_of_a_retry_has_the_cause_that_its_job_lacks(self):
+        def raise_from(verdict, error):
+            raise verdict from error
+
+        for arguments in [(RetryAfter(1, "code"),), (RetryAfter(1, "x" * 4090), raise_from), (Reject("x" * 4090), raise_from)]:
+            with self.subTest(repr(arguments[0])[:20]):
+                self.assertIn("ConnectionError: no route", self.settle_in_except(*arguments)[2])
+
+    def test_a_retry_inside_except_stores_only_its_text_and_is_no_error(self):
+        self.assertEqual(self.settle_in_except(RetryAfter(1, "code"))[:2], ("code", "WARNING"))
+
+    def test_a_snooze_and_a_retry_from_none_log_no_trace(self):
+        def raise_from_none(verdict, _):
+            raise verdict from None
+
+        for arguments, expected in [((Snooze(1, "code"),), "INFO"), ((RetryAfter(1, "code"), raise_from_none), "WARNING")]:
+            reason, level, text = self.settle_in_except(*arguments)
+            self.assertEqual((reason, level, "Traceback" in text), ("code", expected, False))
 
     def test_repeats_are_counted_once_a_period(self):
         records, summary = Records(self), failure_log.Summary()

@@ -1,19 +1,21 @@
 """Sentry's real SDK in a plain worker. This folder's Python has that SDK."""
 
+import logging
 import unittest
 
 import sentry_sdk
+from sentry_sdk.integrations.logging import LoggingIntegration
 
-from fairlead_client import Worker, publish
+from fairlead_client import RetryAfter, Worker, publish
 from fairlead_client.testing import FakeAgent
 
 TENANTS = [f"tenant-{number}" for number in range(8)]
 
 
 class TestSentry(unittest.TestCase):
-    def events_of(self, handler):
+    def events_of(self, handler, **options):
         events = []
-        sentry_sdk.init(dsn="", default_integrations=False, traces_sample_rate=0.5, before_send=lambda event, _: events.append(event))
+        sentry_sdk.init(dsn="", default_integrations=False, traces_sample_rate=0.5, before_send=lambda event, _: events.append(event), **options)
         sentry_sdk.set_tag("service", "billing")
         with FakeAgent() as agent:
             for key in TENANTS:
@@ -36,3 +38,16 @@ class TestSentry(unittest.TestCase):
                 self.assertEqual(named, [(key, key, "billing") for key in TENANTS])
             with self.subTest("traces"):
                 self.assertEqual(len({event["contexts"]["trace"]["trace_id"] for event in events}), len(TENANTS))
+
+    def test_a_retry_inside_except_is_no_event(self):
+        def handle(message):
+            if message.attempt > 1:
+                logging.getLogger("shop").error("the log reaches Sentry")
+                return
+            try:
+                raise ConnectionError("no route")
+            except ConnectionError:
+                raise RetryAfter(0)  # noqa: B904
+
+        events = self.events_of(handle, integrations=[LoggingIntegration(event_level=logging.ERROR)])
+        self.assertEqual([event["logger"] for event in events], ["shop"] * len(TENANTS))
