@@ -15,7 +15,7 @@ from .connection import PATIENCE, refusal, shared, socket_path
 from .errors import Duration, FairleadError
 from .events import emit
 from .lookup import Job, Waiting, cancel, job, purge
-from .outages import only_while
+from .outages import only_while, running
 from .plans import set_plan
 from .publishing import publish
 from .scheduling import schedule, unschedule
@@ -35,11 +35,14 @@ T = TypeVar("T")
 async def in_thread(call: Callable[[], T], offload: Callable[[Callable[[], T]], Awaitable[T]] | None = None) -> T:
     """Await a blocking call, in the loop's executor unless ``offload`` runs it elsewhere.
 
-    A thread cannot be cancelled, but a cancelled call is not repeated. It would otherwise take effect once the agent is back.
+    A thread cannot be cancelled, but a handler's cancelled call is not repeated. It would otherwise take effect once the agent is back.
+    Any other call goes on: a web server cancels a view when its visitor leaves, and nothing would publish that view's job again.
     """
     awaited = True
 
     def run() -> T:
+        if running.get() is None:
+            return call()
         with only_while(lambda: awaited):
             return call()
 

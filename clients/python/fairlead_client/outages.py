@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import math
 import socket
+import threading
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager
-from contextvars import ContextVar
+from contextvars import ContextVar, copy_context
 from typing import Callable, TypeVar
 
 from .discovery import discover
@@ -118,12 +119,25 @@ def on_behalf_of(job: Running | None) -> Iterator[None]:
 
 @contextmanager
 def only_while(wanted: Callable[[], bool]) -> Iterator[None]:
-    """Repeat the calls in a ``with`` block only until their caller's own deadline or cancellation."""
-    before = _wanted.set(wanted)
+    """Repeat the calls in a ``with`` block only until their caller's own deadline or cancellation.
+
+    The limit holds only in this thread, and until the block ends. A copy of the context can take it further: asgiref gives a cancelled
+    coroutine the context of the thread that it has awaited, even in the middle of the block.
+    """
+    thread: int | None = threading.get_ident()
+    before = _wanted.set(lambda: threading.get_ident() != thread or wanted())
     try:
         yield
     finally:
+        thread = None
         _wanted.reset(before)
+
+
+def without_waiting(call: Callable[[], T]) -> T:
+    """Make a call as if outside a handler. It gets a context of its own, so that asgiref cannot pass that state on to a coroutine."""
+    context = copy_context()
+    context.run(running.set, None)
+    return context.run(call)
 
 
 def _is_absent(error: FairleadError) -> bool:

@@ -6,13 +6,12 @@ import json
 import re
 import time
 from collections.abc import Iterable, Mapping
-from contextlib import nullcontext
-from functools import lru_cache
+from functools import lru_cache, partial
 from typing import Any, Callable, NamedTuple
 
 from ..connection import configured, queue_path, shared
 from ..errors import FairleadError
-from ..outages import on_behalf_of
+from ..outages import without_waiting
 from ..publishing import Published, publish
 from ..values import MAX_KIND, Payload
 from .tenants import agent_key
@@ -109,9 +108,9 @@ class Queues:
         asked_at, known = _known.get(place, (0.0, None))
         if known is not None and time.monotonic() < asked_at + REFRESH:
             return known
+        ask = partial(self.check, [theirs])
         try:
-            with nullcontext() if known is None else on_behalf_of(None):  # a handler need not wait for what is known
-                return self.check([theirs])[0]
+            return (ask() if known is None else without_waiting(ask))[0]  # a handler need not wait for what is known
         except FairleadError as error:
             if known is None or error.code == "unknown_queue":
                 raise

@@ -12,10 +12,11 @@ from typing import Any, Callable, Protocol
 
 from kombu.transport import virtual
 
-from .. import failure_log, outages
+from .. import failure_log
 from ..errors import FairleadError
 from ..failure import MAX_REASON, cut
 from ..lookup import purge
+from ..outages import without_waiting
 from . import parts
 from .envelope import Envelope, read_envelope
 from .errors import BrokerError, translate, translated
@@ -113,8 +114,7 @@ class Channel(virtual.Channel):
     def _count(self, queue: str) -> int:
         """Count without failing. Publishers declare queues too, and the queues of events and remote control are not the agent's."""
         try:
-            with outages.on_behalf_of(None):  # a task need not wait for a count
-                return int(self.options.queues.waiting(queue, create=False))
+            return int(without_waiting(partial(self.options.queues.waiting, queue, create=False)))  # a task need not wait for a count
         except ValueError:  # no queue of the agent can have this name
             return 0
         except FairleadError as error:

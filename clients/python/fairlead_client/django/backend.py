@@ -140,7 +140,7 @@ class Backend(BaseTaskBackend):
 
 
 async def _in_sync_thread(call: Callable[[], TaskResult]) -> TaskResult:
-    """Await a call in the thread that Django would use. Once cancelled, it is not repeated, and so frees that thread."""
+    """Await a call in the thread that Django would use. Once a task has cancelled it, it is not repeated, and so frees that thread."""
 
     async def offload(run: Callable[[], TaskResult]) -> TaskResult:
         return await sync_to_async(run, thread_sensitive=True)()
