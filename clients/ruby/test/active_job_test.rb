@@ -123,7 +123,7 @@ end
 
 class ActiveJobTest < Minitest::Test
   QUEUE = { priority_levels: %w[high medium low], fair_share: true, app_cancel: true, retry: { backoff: ["1ms"] }, history: "1h" }.freeze
-  AGENT = Agent.new(default: QUEUE, "edx-mail": QUEUE, small: { limits: { max_messages: 2 } })
+  AGENT = Agent.new(default: QUEUE, "edx-mail": QUEUE, small: { limits: { max_messages: 2 } }, ledger: { single_active_consumer: true })
 
   def setup
     Fairlead.configure do |c|
@@ -157,6 +157,16 @@ class ActiveJobTest < Minitest::Test
     assert_equal ["é", { a: [1, :b] }, Account.new("7")], run[:arguments]
     assert_equal [job.job_id, "NoteJob", "", 1], [run[:message].id, run[:message].kind, run[:message].key, run[:message].priority]
     assert_equal [job.job_id] * 2, [job.provider_job_id, run[:job].provider_job_id]
+  end
+
+  def test_a_job_reads_a_fence_that_rises_with_the_next_worker
+    first, second = Array.new(2) do
+      NoteJob.set(queue: "ledger").perform_later
+      runs(1, worker(["ledger"])).first[:message].fence
+    end
+
+    assert_predicate first, :positive?
+    assert_operator second, :>, first
   end
 
   def test_retries_are_not_duplicates_and_do_not_add_up

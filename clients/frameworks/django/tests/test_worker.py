@@ -18,6 +18,16 @@ class TestOrder(Case):
     def ran(self, count):
         return self.until(lambda: len(self.notes()) == count and self.notes(), f"{count} tasks have run")
 
+    def test_a_task_reads_a_fence_that_rises_with_the_next_worker(self):
+        self.agent(default="single_active_consumer: true, history: 1h")
+        fences = []
+        for _ in range(2):
+            worker = self.worker("--queue", "default")
+            fences.append(self.finished(tasks.fenced.enqueue()).return_value)
+            worker.terminate()
+            worker.wait()
+        self.assertTrue(0 < fences[0] < fences[1], fences)
+
     def test_higher_priorities_first(self):
         self.agent()
         results = [tasks.echo.using(priority=priority).enqueue(priority) for priority in (-100, -51, -50, -1, 0, 1, 50, 51, 100)]

@@ -93,6 +93,11 @@ def unwanted():
 
 
 @task
+def fenced():
+    return current_message().fence
+
+
+@task
 def patient():
     if current_message().attempt == 1:
         raise RetryAfter(3600)
