@@ -151,6 +151,18 @@ def note_deliveries():
     signals.task_received.connect(lambda request, **_: note(request.name, "received", delivery=request.message.delivery_tag), weak=False)
 
 
+@shared_task(name="fenced", bind=True)
+def fenced(task, label, inner=False):
+    """Note the fence, also as a task that runs eagerly inside this one sees it. The first run retries."""
+    from fairlead_client.celery import current_fence
+
+    if inner:
+        return current_fence()
+    note(label, "start", fences=[fenced.apply([label, True]).get(disable_sync_subtasks=False), current_fence()])
+    if not task.request.retries:
+        raise task.retry(countdown=0)
+
+
 @shared_task(name="total")
 def total(numbers):
     return sum(numbers)

@@ -17,10 +17,11 @@ from celery.app.backends import BACKEND_ALIASES
 from celery.worker.consumer import Gossip, Mingle
 from kombu.transport import TRANSPORT_ALIASES
 
+from .running import current_fence
 from .step import Step
 from .transport import Transport
 
-__all__ = ["Transport"]
+__all__ = ["Transport", "current_fence"]
 
 
 def _add_step(sender: Any, **_: Any) -> None:

@@ -9,6 +9,7 @@ import os
 import time
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
+from contextvars import ContextVar
 from typing import Any
 from weakref import WeakValueDictionary
 
@@ -26,6 +27,11 @@ TOKEN = "fairlead_delivery"
 AGENT = "fairlead_agent"
 """The property that has the worker's socket, and the seconds without an agent after which the worker presumes the job lost."""
 
+FENCE = "fairlead_fence"
+"""The property that has the delivery's fence."""
+
+_fence: ContextVar[int] = ContextVar("fairlead_celery_fence", default=0)
+
 # By token. A child process hears of no revocation, so it must not rely on a copy.
 _held: WeakValueDictionary[str, Running] = WeakValueDictionary()
 os.register_at_fork(after_in_child=_held.clear)
@@ -34,10 +40,19 @@ os.register_at_fork(after_in_child=_held.clear)
 _stopping = mmap.mmap(-1, 1)
 
 
+def current_fence() -> int:
+    """Return the fencing token of the running task's job. A task that runs eagerly has its caller's.
+
+    It is 0 if the queue has no single active consumer, and outside a worker's task.
+    """
+    return _fence.get()
+
+
 def name_delivery(message: Message, properties: dict[str, Any]) -> None:
     """Add a job's delivery to the properties of its task."""
     lease = moment(message._delivery["deadline"]).timestamp() - time.time()
     properties[TOKEN], properties[AGENT] = message.token, [message._running.socket, max(lease, MIN_ABSENCE)]
+    properties[FENCE] = message.fence
     _held[message.token] = message._running
 
 
@@ -67,13 +82,16 @@ def _on_shutting_down(**_: Any) -> None:
 
 
 def _on_prerun(task: Any, **_: Any) -> None:
-    if delivery := _delivery_in(task.request.get("properties") or {}):
+    properties = task.request.get("properties") or {}
+    if delivery := _delivery_in(properties):
         running.set(delivery)
+        _fence.set(properties.get(FENCE, 0))
 
 
 def _on_postrun(task: Any, **_: Any) -> None:
     if TOKEN in (task.request.get("properties") or {}):
         running.set(None)
+        _fence.set(0)
 
 
 # Celery sends a task's retry, callbacks and chain between these signals. They are connected on import, before the pool forks.
