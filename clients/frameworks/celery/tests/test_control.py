@@ -1,20 +1,28 @@
 """Remote control, events, and kombu without Celery."""
 
+import json
+import os
 import queue
 import secrets
 import socket
+import subprocess
+import sys
 import threading
 import uuid
+from pathlib import Path
+from unittest import mock
 
 import kombu
 import shop
+from fairlead_client import FairleadError
+from fairlead_client.connection import shared
 from kombu.common import Broadcast
 from kombu.exceptions import OperationalError
 from world import PATIENCE, World, until
 
 
 class Control(World):
-    queues = {"celery": {}, "extra": {}, "guarded": {"app_cancel": False}}
+    queues = {"celery": {}, "extra": {}, "guarded": {"app_cancel": False}, "shop-reports": {"history": "0s"}}
 
     def ask(self, command, **arguments):
         [reply] = self.app.control.broadcast(command, arguments, reply=True, limit=1, timeout=PATIENCE)
@@ -76,6 +84,36 @@ class Control(World):
         self.send("early", "kept", {"queue": "guarded"})
         self.assertIn("app_cancel", self.finished("purge", "-f", "-Q", "guarded"))
         self.assertEqual(self.status("guarded")["waiting"], 1)
+
+    def test_purge_says_that_it_leaves_delayed_tasks(self):
+        def purge():
+            self.send("early", "waiting", {"queue": "shop.reports"})
+            command = [sys.executable, "-m", "celery", "-A", "shop", "purge", "-f", "-Q", "shop.reports"]
+            env = {**os.environ, "SHOP_SETTINGS": json.dumps(self.config())}
+            done = subprocess.run(command, env=env, cwd=Path(__file__).parent, capture_output=True, text=True, timeout=PATIENCE)
+            self.assertEqual((done.returncode, done.stdout), (0, "Purged 1 message from 1 known task queue.\n"))
+            return done.stderr
+
+        self.assertNotIn("delayed", purge())
+        self.send("early", "delayed", {"queue": "shop.reports", "countdown": 3600})
+        notice = purge()
+        self.assertEqual(self.status("shop-reports")["delayed"], 1)
+        self.assertRegex(notice, "has left delayed jobs.*fairlead delayed list shop-reports.*fairlead delayed cancel shop-reports")
+
+    def test_purge_works_if_it_cannot_look_for_delayed_tasks(self):
+        pool = shared(self.socket)
+        call_once = pool.call_once
+
+        def without_lists(method, path, *args):
+            if "state=delayed" in path:
+                raise FairleadError("broker_unavailable", "no leader", status=503)
+            return call_once(method, path, *args)
+
+        self.send("early", "waiting", {"queue": "extra"})
+        with self.app.connection() as connection, mock.patch.object(pool, "call_once", without_lists), self.assertLogs("fairlead_client") as logs:
+            self.assertEqual(connection.default_channel.queue_purge("extra"), 1)
+        [notice] = logs.output
+        self.assertRegex(notice, "may have left delayed jobs.*fairlead delayed list extra")
 
     def test_events_reach_a_monitor_also_after_the_agent_has_restarted(self):
         settings = {"task_send_sent_event": True, "event_exchange": "shop-events"}

@@ -15,7 +15,7 @@ from kombu.transport import virtual
 from .. import failure_log
 from ..errors import FairleadError
 from ..failure import MAX_REASON, cut
-from ..lookup import purge
+from ..lookup import jobs, purge
 from ..outages import without_waiting
 from . import parts
 from .envelope import Envelope, read_envelope
@@ -148,8 +148,11 @@ class Channel(virtual.Channel):
     def _purge(self, queue: str) -> int:
         if queue in self.connection.listeners or not self._has_queue(queue):
             return 0
+        name = self.options.queues.name(queue)
         with translated():
-            return purge(self.options.queues.name(queue), socket=self.options.socket)
+            removed = purge(name, socket=self.options.socket)
+        _warn_of_delayed_jobs(name, self.options.socket)
+        return removed
 
     # ---- consuming ----
 
@@ -319,3 +322,18 @@ class Channel(virtual.Channel):
             self.basic_recover(requeue=True)
             self.flush()
         super().close()
+
+
+def _warn_of_delayed_jobs(queue: str, agent: str | None) -> None:
+    """Say that a purge has left a queue's delayed jobs. A failed lookup does not fail the purge."""
+    try:
+        if not without_waiting(lambda: next(jobs(queue, state="delayed", socket=agent), None)):
+            return
+        left = "has left"
+    except FairleadError:
+        left = "may have left"
+    log.warning(
+        "the purge of queue %s %s delayed jobs, such as tasks with an eta or a countdown: "
+        "find them with 'fairlead delayed list %s', and remove them with 'fairlead delayed cancel %s HANDLE'",
+        queue, left, queue, queue,
+    )  # fmt: skip
