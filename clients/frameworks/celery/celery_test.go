@@ -54,7 +54,7 @@ func TestCelery(t *testing.T) {
 		longtest.Only(t)
 		unittest(t, oldest, env, "test_pools.Prefork", "test_scheduling.Publishing", "test_locks.Locks.test_a_retry_keeps_the_lock_and_other_tasks_inherit_none",
 			"test_faults.Crashes.test_a_warm_shutdown_waits_for_a_child_to_confirm_its_task", "test_incidents.Incidents.test_retries_count_as_failures_and_wake",
-			"test_incidents.Incidents.test_a_task_names_its_delivery_in_every_publish")
+			"test_incidents.Incidents.test_a_task_names_its_delivery_in_every_publish", "test_consumer_restart", "test_fences")
 	})
 }
 

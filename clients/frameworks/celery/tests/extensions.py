@@ -50,3 +50,15 @@ def patient_mingle(app):
     """Wait for one neighbour's answer, which on a busy machine takes longer than the second that Celery allows."""
     inspect = app.control.inspect
     app.control.inspect = lambda **options: inspect(**{**options, "timeout": 90, "limit": 1})
+
+
+def slow_restart(app):
+    """Hold a restart of the consumer between its two connections, until the gate "reconnect" opens."""
+    import shop
+    from celery import bootsteps
+
+    class Gate(bootsteps.StartStopStep):
+        def stop(self, consumer):
+            shop.wait_for("reconnect")
+
+    app.steps["consumer"].add(Gate)

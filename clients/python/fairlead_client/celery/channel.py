@@ -203,6 +203,13 @@ class Channel(virtual.Channel):
         if feed is not None:
             self._retire(feed)
 
+    def take_over(self, earlier: Channel) -> None:
+        """Take the feeds of a worker's previous channel. Their tasks still run in its pool, so they use slots and can be revoked."""
+        earlier.stop_feed()
+        self._stopped, earlier._stopped = [*earlier._stopped, *self._stopped], []
+        for feed in self._stopped:
+            feed.move_to(self.connection.inbox)
+
     def _retire(self, feed: Feed) -> None:
         feed.stop()
         self._stopped = [*(old for old in self._stopped if not old.over), feed]

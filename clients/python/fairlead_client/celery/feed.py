@@ -79,6 +79,7 @@ class Feed(Crew):
         self.jobs: dict[str, Job] = {}  #: the unsettled ones, by token
         self._inbox = inbox
         self._arrived: deque[Job] = deque()  # not offered yet
+        self._revoked: deque[str] = deque()  # the tokens whose revocation the consumer's thread has not heard of yet
         self._stop = threading.Event()
         self._earlier = list(earlier)
         self._successor: Feed | None = None
@@ -120,6 +121,12 @@ class Feed(Crew):
             self._finish(settlement)
             if self._successor is not None:
                 self._successor._recount()
+
+    def move_to(self, inbox: Inbox) -> None:
+        """Report to another connection's inbox. Nothing runs the old one any more, so its revocations are posted again."""
+        self._inbox = inbox
+        for _ in range(len(self._revoked)):
+            inbox.post(self._report_revocation)
 
     def wake(self) -> None:
         """Make the consumer's loop run the calls that other threads have left for it."""
@@ -168,10 +175,11 @@ class Feed(Crew):
         return delivered
 
     def _interrupt(self, message: Message) -> None:
-        self._inbox.post(partial(self._report_revocation, message.token))
+        self._revoked.append(message.token)
+        self._inbox.post(self._report_revocation)
 
-    def _report_revocation(self, token: str) -> None:
-        job = self.jobs.get(token)
+    def _report_revocation(self) -> None:
+        job = self.jobs.get(self._revoked.popleft()) if self._revoked else None  # a move can have posted it twice
         if job is not None and (on_revoked := job.on_revoked) is not None:
             on_revoked()
 

@@ -59,7 +59,9 @@ class Step(bootsteps.StartStopStep):
         return isinstance(consumer.conninfo.transport, Transport)
 
     def start(self, consumer: Any) -> None:
-        self._channel = consumer.task_consumer.channel
+        earlier, self._channel = self._channel, consumer.task_consumer.channel
+        if earlier is not None:
+            self._channel.take_over(earlier)
         self._channel.owner = self
         if not self._checked:
             self._check_setup()
