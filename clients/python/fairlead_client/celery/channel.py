@@ -12,10 +12,11 @@ from typing import Any, Callable, Protocol
 
 from kombu.transport import virtual
 
-from .. import failure_log, outages
+from .. import failure_log
 from ..errors import FairleadError
 from ..failure import MAX_REASON, cut
-from ..lookup import purge
+from ..lookup import jobs, purge
+from ..outages import without_waiting
 from . import parts
 from .envelope import Envelope, read_envelope
 from .errors import BrokerError, translate, translated
@@ -113,8 +114,7 @@ class Channel(virtual.Channel):
     def _count(self, queue: str) -> int:
         """Count without failing. Publishers declare queues too, and the queues of events and remote control are not the agent's."""
         try:
-            with outages.on_behalf_of(None):  # a task need not wait for a count
-                return int(self.options.queues.waiting(queue, create=False))
+            return int(without_waiting(partial(self.options.queues.waiting, queue, create=False)))  # a task need not wait for a count
         except ValueError:  # no queue of the agent can have this name
             return 0
         except FairleadError as error:
@@ -148,8 +148,11 @@ class Channel(virtual.Channel):
     def _purge(self, queue: str) -> int:
         if queue in self.connection.listeners or not self._has_queue(queue):
             return 0
+        name = self.options.queues.name(queue)
         with translated():
-            return purge(self.options.queues.name(queue), socket=self.options.socket)
+            removed = purge(name, socket=self.options.socket)
+        _warn_of_delayed_jobs(name, self.options.socket)
+        return removed
 
     # ---- consuming ----
 
@@ -199,6 +202,13 @@ class Channel(virtual.Channel):
         feed, self._feed = self._feed, None
         if feed is not None:
             self._retire(feed)
+
+    def take_over(self, earlier: Channel) -> None:
+        """Take the feeds of a worker's previous channel. Their tasks still run in its pool, so they use slots and can be revoked."""
+        earlier.stop_feed()
+        self._stopped, earlier._stopped = [*earlier._stopped, *self._stopped], []
+        for feed in self._stopped:
+            feed.move_to(self.connection.inbox)
 
     def _retire(self, feed: Feed) -> None:
         feed.stop()
@@ -319,3 +329,18 @@ class Channel(virtual.Channel):
             self.basic_recover(requeue=True)
             self.flush()
         super().close()
+
+
+def _warn_of_delayed_jobs(queue: str, agent: str | None) -> None:
+    """Say that a purge has left a queue's delayed jobs. A failed lookup does not fail the purge."""
+    try:
+        if not without_waiting(lambda: next(jobs(queue, state="delayed", socket=agent), None)):
+            return
+        left = "has left"
+    except FairleadError:
+        left = "may have left"
+    log.warning(
+        "the purge of queue %s %s delayed jobs, such as tasks with an eta or a countdown: "
+        "find them with 'fairlead delayed list %s', and remove them with 'fairlead delayed cancel %s HANDLE'",
+        queue, left, queue, queue,
+    )  # fmt: skip
