@@ -87,7 +87,7 @@ func (c *Client) findDueJobs(ctx context.Context, capsule string) (due dueJobs) 
 		case IsRetryable(err):
 			due.wait = max(due.wait, doubtWait)
 		case err == nil && !q.Paused:
-			wait, left := waitForRates(q)
+			wait, left := c.waitForRates(ctx, q)
 			if wait == 0 {
 				wait = c.waitForOverdue(ctx, name, q)
 			}
@@ -135,8 +135,9 @@ func (c *Client) waitForOverdue(ctx context.Context, queue string, q *api.QueueS
 }
 
 // waitForRates returns how long to wait for the jobs of q that a rate or a budget holds back, and the tenants to leave.
-func waitForRates(q *api.QueueStatus) (wait time.Duration, left []leftTenant) {
-	ignored, behindQueueRate, tenants := countPaused(q), 0, 0
+func (c *Client) waitForRates(ctx context.Context, q *api.QueueStatus) (wait time.Duration, left []leftTenant) {
+	ofIgnoredTenants, ofPausedKinds := countPaused(q)
+	behindQueueRate, tenants := 0, 0
 	for _, h := range q.HeldBack {
 		if h.Key != nil {
 			tenants++
@@ -147,14 +148,16 @@ func waitForRates(q *api.QueueStatus) (wait time.Duration, left []leftTenant) {
 			behindQueueRate = h.Waiting
 		case slices.ContainsFunc(q.Controls.PausedKeys, func(p api.PausedKey) bool { return p.Key == *h.Key }):
 		case time.Until(h.Until) > planWait:
-			ignored += h.Waiting
+			ofIgnoredTenants += h.Waiting
 			left = append(left, leftTenant{q.Name, h})
 		default:
 			wait = rateWait
 		}
 	}
+	// A job can be in both counts, and the status does not say how many are. If that matters, the jobs themselves decide.
 	switch {
-	case behindQueueRate > ignored:
+	case wait == rateWait, behindQueueRate > ofIgnoredTenants+ofPausedKinds,
+		behindQueueRate > max(ofIgnoredTenants, ofPausedKinds) && c.mayHaveOtherJobs(ctx, q, left):
 		wait = rateWait
 	case len(left) > 0 && tenants >= listedTenants: // the plan of a tenant that is not listed may allow a start sooner
 		wait = max(wait, planWait)
@@ -162,17 +165,32 @@ func waitForRates(q *api.QueueStatus) (wait time.Duration, left []leftTenant) {
 	return wait, left
 }
 
-// countPaused returns how many waiting jobs of q belong to a paused tenant or kind.
-func countPaused(q *api.QueueStatus) (paused int) {
+// mayHaveOtherJobs reports whether q may have a waiting job whose kind is not paused, and whose tenant is neither paused
+// nor left. It reads one page for each tenant. A wrong true only makes the worker wait for one more turn of the rate.
+func (c *Client) mayHaveOtherJobs(ctx context.Context, q *api.QueueStatus, left []leftTenant) bool {
+	isOfOtherKind := func(j api.Job) bool {
+		return !slices.ContainsFunc(q.Controls.PausedKinds, func(p api.PausedKind) bool { return p.Kind == j.Kind })
+	}
+	return q.KeysTotal > len(q.Keys) || slices.ContainsFunc(q.Keys, func(k api.KeyStat) bool {
+		if k.Waiting == 0 || k.Paused || slices.ContainsFunc(left, func(t leftTenant) bool { return *t.held.Key == k.Key }) {
+			return false
+		}
+		page, err := c.Jobs(ctx, q.Name, api.JobQuery{Key: &k.Key, State: api.JobWaiting, Max: api.MaxJobsPage})
+		return err != nil || page.Next != "" || slices.ContainsFunc(page.Jobs, isOfOtherKind)
+	})
+}
+
+// countPaused returns how many waiting jobs of q belong to a paused tenant, and how many to a paused kind.
+func countPaused(q *api.QueueStatus) (ofTenants, ofKinds int) {
 	for _, k := range q.Keys {
 		if k.Paused {
-			paused += int(k.Waiting)
+			ofTenants += int(k.Waiting)
 		}
 	}
 	for _, h := range q.HeldBack {
 		if h.Kind != "" {
-			paused += h.Waiting
+			ofKinds += h.Waiting
 		}
 	}
-	return paused
+	return ofTenants, ofKinds
 }

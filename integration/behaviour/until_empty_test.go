@@ -80,6 +80,48 @@ func TestAWorkerThatExitsWhenEmptyLeavesOnlyDistantPlans(t *testing.T) {
 	}
 }
 
+// The leader counts a job of a paused kind for that kind, and also for its tenant.
+func TestAWorkerThatExitsWhenEmptyCountsALeftJobOnce(t *testing.T) {
+	for name, row := range map[string]struct {
+		pausedTenant bool   // acme is paused, instead of being beyond its budget
+		owner        string // the tenant with the jobs of the paused kind
+		due          int    // the other jobs of globex
+	}{
+		"beyond its budget":         {false, "acme", 3},
+		"paused":                    {true, "acme", 3},
+		"nothing else":              {false, "acme", 0},
+		"another tenant's kind":     {false, "globex", 3},
+		"only that kind is waiting": {false, "globex", 0},
+	} {
+		harness.RunVirtually(t, name, func(t *testing.T) {
+			a := startLoneAgent(t, "fair_share: true, limits: {rate: 1/m}, plans: {small: {cost_rate: 10/d}}")
+			admin := func(path string) {
+				harness.Equal(t, "the error of "+path, a.AdminCall("POST", "/v1/queues/q"+path, "", new(api.Paused)), nil)
+			}
+			admin("/kinds/report/pause")
+			for range 5 {
+				a.Publish("q", "", api.HeaderKey, row.owner, api.HeaderKind, "report")
+			}
+			harness.Equal(t, "the jobs that start while the leader finds the kind", len(empty(t, a, "q").jobs), 0)
+			cost := map[bool]string{false: "100", true: "1"}[row.pausedTenant]
+			for range 6 {
+				a.Publish("q", "", api.HeaderKey, "acme", api.HeaderPlan, "small", api.HeaderCost, cost)
+			}
+			a.RunNext(api.Settlement{Result: api.Ack}) // uses up the rate, and the budget
+			if row.pausedTenant {
+				admin("/keys/acme/pause")
+			}
+			for range row.due {
+				a.Publish("q", "", api.HeaderKey, "globex")
+			}
+			got := empty(t, a, "q")
+			harness.Equal(t, "the jobs of acme and globex", fmt.Sprint(got.jobs["acme"], got.jobs["globex"]), fmt.Sprint(0, row.due))
+			turns := time.Duration(row.due) * time.Minute
+			got.wantTime(t, turns-3*time.Second, turns*102/100+5*time.Second)
+		})
+	}
+}
+
 // A queue's status lists the tenants with the most jobs held back, so these hide the one that is worth the wait.
 func TestAWorkerThatExitsWhenEmptyFindsANearPlanAmongDistantOnes(t *testing.T) {
 	harness.Virtually(t, func(t *testing.T) {
