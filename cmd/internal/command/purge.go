@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -53,10 +54,11 @@ support --kind, the command fails and deletes nothing.`,
 			return err
 		}
 		r := client.PurgeRequest{Queue: args[0], Key: key(), Kind: kind, Max: batchSizeFor(kind)}
-		waiting, err := countWaiting(ctx, c, args[0], key())
+		before, err := readQueueToPurge(ctx, c, r.Queue)
 		if err != nil {
 			return err
 		}
+		waiting := countWaiting(before, r.Key)
 		if kind != nil {
 			waiting = -1 // the leader does not count waiting jobs by kind
 		}
@@ -67,6 +69,10 @@ support --kind, the command fails and deletes nothing.`,
 		if err != nil {
 			return explainOlderAgent(err)
 		}
+		if hasDelayedJobs(before) { // their number changes during a purge, and is not known by tenant or kind
+			a.warnf(`queue %[1]s has delayed jobs, which a purge leaves: see them with "fairlead delayed list %[1]s", `+
+				`and remove them with "fairlead delayed cancel %[1]s HANDLE"`, r.Queue)
+		}
 		return printResult(a, output, sum, func(w io.Writer, p *api.Purged) {
 			fmt.Fprintf(w, "%s: %s removed\n", describeSelection(r.Queue, r.Key, r.Kind), countOf(p.Removed, "job"))
 		})
@@ -74,31 +80,37 @@ support --kind, the command fails and deletes nothing.`,
 	return command
 }
 
-// countWaiting estimates how many jobs a purge will remove from queue, or from one tenant if key is not nil. These are
-// the waiting and the retrying jobs. It returns -1 if the number is unknown.
-func countWaiting(ctx context.Context, c *client.Client, queue string, key *string) (int64, error) {
+// readQueueToPurge returns the status of a queue, with as many tenants as the agent lists.
+func readQueueToPurge(ctx context.Context, c *client.Client, queue string) (*api.QueueStatus, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, requestTimeout, errAgentTimeout)
 	defer cancel()
-	q, err := c.Queue(ctx, queue, 1000)
-	if err != nil {
-		return 0, err
-	}
+	return c.Queue(ctx, queue, 1000)
+}
+
+// hasDelayedJobs reports whether q has jobs that have not entered it yet. A status counts retrying jobs as delayed too.
+func hasDelayedJobs(q *api.QueueStatus) bool {
+	return slices.ContainsFunc(q.LevelStats, func(level api.LevelStat) bool { return level.Delayed > level.Retrying })
+}
+
+// countWaiting estimates how many jobs a purge will remove from q, or from one tenant if key is not nil. These are
+// the waiting and the retrying jobs. It returns -1 if the number is unknown.
+func countWaiting(q *api.QueueStatus, key *string) int64 {
 	if key == nil {
 		count := q.Waiting
 		for _, level := range q.LevelStats {
 			count += level.Retrying
 		}
-		return int64(count), nil
+		return int64(count)
 	}
 	for _, k := range q.Keys {
 		if k.Key == *key {
-			return int64(k.Waiting + k.Retrying), nil
+			return int64(k.Waiting + k.Retrying)
 		}
 	}
 	if q.KeysTotal > len(q.Keys) {
-		return -1, nil
+		return -1
 	}
-	return 0, nil
+	return 0
 }
 
 // describeSelection names a queue, and the tenant and kind unless they are nil.
