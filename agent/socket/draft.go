@@ -36,6 +36,7 @@ type draft struct {
 	queue          *config.Queue
 	delay, at, ttl string
 	hasLockLimit   bool
+	headerCount    int // number of application headers; Headers also has the trace headers
 	headerBytes    int // total size of the application headers
 }
 
@@ -110,6 +111,7 @@ var reservedHeaders = []string{"content-type", "content-encoding", "traceparent"
 
 // addAppHeader validates an application header, and adds it to the job. name must be in lower case.
 func (d *draft) addAppHeader(name, value string) error {
+	d.headerCount++
 	d.headerBytes += len(name) + len(value)
 	_, twice := d.Headers[name]
 	switch {
@@ -119,7 +121,7 @@ func (d *draft) addAppHeader(name, value string) error {
 		return invalidHeader("header name %.64q is reserved: use another name", name)
 	case twice:
 		return invalidHeader("header %.64q is given twice, with different capitalisation", name)
-	case d.headerBytes > maxHeaderBytes, len(d.Headers) >= maxHeaders:
+	case d.headerBytes > maxHeaderBytes, d.headerCount > maxHeaders:
 		return invalidHeader("a job can have at most %d headers, with %d bytes in total: put the rest into the payload", maxHeaders, maxHeaderBytes)
 	}
 	d.setHeader(name, value)

@@ -340,3 +340,24 @@ func TestPublishOutlivesItsClient(t *testing.T) {
 		t.Errorf("answer %q, %v", buf[:n], err)
 	}
 }
+
+func TestTraceHeadersDoNotCountAmongTheApplicationHeaders(t *testing.T) {
+	r := newRig(t)
+	headers, fields := []string{"Traceparent", "00-ab-cd-01", "Tracestate", "x=1"}, []string{}
+	for i := range 64 {
+		headers, fields = append(headers, fmt.Sprintf("Fairlead-Header-X%d", i), "1"), append(fields, fmt.Sprintf(`"x%d":"1"`, i))
+	}
+	const trace = `"traceparent":"00-ab-cd-01","tracestate":"x=1"`
+	app := strings.Join(fields, ",")
+	r.call("POST", ordersPath, "x", headers...)
+	r.call("POST", batchPath, `{"data":"x",`+trace+`,"headers":{`+app+"}}\n"+`{"data":"x","headers":{`+trace+","+app+"}}\n")
+	wantError(t, r.call("POST", ordersPath, "x", append(headers, "Fairlead-Header-More", "1")...), 400, api.CodeInvalidHeader)
+	r.call("POST", batchPath, `{"data":"x",`+trace+`,"headers":{"more":"1",`+app+"}}\n")
+	var counts []int
+	for _, job := range r.stored() {
+		counts = append(counts, len(job.Headers))
+	}
+	if !reflect.DeepEqual(counts, []int{66, 66, 66}) {
+		t.Errorf("the stored jobs have %v headers, want three jobs with 66", counts)
+	}
+}

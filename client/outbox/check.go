@@ -119,7 +119,7 @@ func (p *problems) checkHeaders(headers map[string]string) {
 		seen[name] = true
 		size += len(name) + len(headers[given])
 	}
-	p.addIf(len(headers) > maxHeaders || size > maxHeaderBytes,
+	p.addIf(len(seen) > maxHeaders || size > maxHeaderBytes,
 		"a job can have at most %d headers, with %d bytes in total: put the rest into the payload", maxHeaders, maxHeaderBytes)
 }
 
