@@ -24,6 +24,8 @@
 //     Other tenants' rows do not wait for them. A queue that is unknown or full is skipped in the same way.
 //   - A row that the agent refuses as invalid stays in the table unchanged, is logged, and blocks no other row. The relay
 //     tries it again after ten seconds.
+//   - After a request without an answer, a relay leaves the table to the others until its agent answers and is connected
+//     to NATS.
 //   - [Outbox.Stats] counts every row that is not yet a job, and a refusal does not reset a row's age.
 //   - Publish writes all of its jobs or none. If it refuses a job, the transaction remains usable.
 //   - A job keeps its options and its headers, including traceparent.
@@ -39,10 +41,12 @@
 //   - The table is not shared fairly. Rows leave it oldest first, so a flood that the agent accepts delays later rows.
 //     Each read also passes over the rows that the relay skips, so a great many of those slow it down.
 //   - All rows of a queue without a Key are one tenant, even if the queue finds their tenants with key_from.
-//   - A request that the agent does not answer holds up all rows for ten seconds. So does a relay that freezes, for 30
-//     seconds on PostgreSQL. On SQLite, a relay that freezes or is killed holds them up for three seconds.
+//   - A request that the agent does not answer holds up all rows for ten seconds, once. So does a relay that freezes, for
+//     30 seconds on PostgreSQL. On SQLite, a relay that freezes or is killed holds them up for three seconds.
 //   - While a tenant's oldest rows find no room, its later rows wait too, even those of another priority level.
 //   - PostgreSQL keeps a payload's value, but not its text. It reorders the fields of an object, keeps only the last of
 //     two fields with one name, and changes white space, escapes and the notation of numbers.
+//   - The relay skips a row that PostgreSQL expands beyond any job's size, unless the numbers that cause it are nested
+//     more than 1000 levels deep. If such a row passes 1 GB as text, every read fails until you delete it.
 //   - A job's Delay and TTL start when the relay publishes it.
 package outbox

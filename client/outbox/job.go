@@ -66,15 +66,24 @@ func encodeOptions(m client.Message) (string, error) {
 type row struct {
 	id, queue, tenant string
 	payload, options  []byte
+	oversized         bool // the row is too large for any job, so its payload and options were not read
 	delayed           bool // the job has a delay or a start time; set by writeLine
 }
 
 // size returns how much of maxBatchBytes the row uses. A small row counts as larger, so that one budget limits both the
 // bytes and the rows of a batch.
-func (r *row) size() int { return max(len(r.payload)+len(r.options), minRowBytes) }
+func (r *row) size() int {
+	if r.oversized {
+		return maxBatchBytes
+	}
+	return max(len(r.payload)+len(r.options), minRowBytes)
+}
 
 // writeLine appends the row's line of a batch to lines. Its options override the values from its other columns.
 func (r *row) writeLine(lines *bytes.Buffer) error {
+	if r.oversized {
+		return &api.Error{Code: api.CodePayloadTooLarge, Message: "as text, the row is too large for any job: delete it, and write numbers with large exponents as strings"}
+	}
 	var options map[string]json.RawMessage
 	if json.Unmarshal(r.options, &options) != nil {
 		return &api.Error{Code: api.CodeBadRequest, Message: fmt.Sprintf("the options %.64q are not a JSON object", r.options)}

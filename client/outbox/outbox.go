@@ -1,6 +1,7 @@
 package outbox
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"fmt"
@@ -15,8 +16,10 @@ import (
 type Outbox struct {
 	Dialect Dialect
 	Client  *client.Client // the agent that gets the jobs; nil selects the one at FAIRLEAD_SOCKET, or at the default socket
-	Logger  *slog.Logger   // gets the errors of Relay; nil selects slog.Default
+	Logger  *slog.Logger   // gets the errors of Relay, and the warning of Publish; nil selects slog.Default
 }
+
+func (o Outbox) logger() *slog.Logger { return cmp.Or(o.Logger, slog.Default()) }
 
 // Dialect names the kind of database that holds the table. The zero value is not valid.
 type Dialect string
@@ -49,14 +52,19 @@ func Pgx[CommandTag any](tx interface {
 	Exec(ctx context.Context, query string, args ...any) (CommandTag, error)
 },
 ) Tx {
-	return pgxTx[CommandTag](tx.Exec)
+	return pgxTx{adapted: tx, exec: func(ctx context.Context, query string, args ...any) error {
+		_, err := tx.Exec(ctx, query, args...)
+		return err
+	}}
 }
 
-type pgxTx[CommandTag any] func(ctx context.Context, query string, args ...any) (CommandTag, error)
+type pgxTx struct {
+	adapted any
+	exec    func(ctx context.Context, query string, args ...any) error
+}
 
-func (exec pgxTx[CommandTag]) ExecContext(ctx context.Context, query string, args ...any) (sql.Result, error) {
-	_, err := exec(ctx, query, args...)
-	return nil, err
+func (tx pgxTx) ExecContext(ctx context.Context, query string, args ...any) (sql.Result, error) {
+	return nil, tx.exec(ctx, query, args...)
 }
 
 // Publish writes jobs to the table within tx, in one statement. They reach the agent after tx has committed. Publish
@@ -64,6 +72,8 @@ func (exec pgxTx[CommandTag]) ExecContext(ctx context.Context, query string, arg
 //
 // If a job is not valid, Publish returns an error and does not use tx. It cannot check what depends on the agent's
 // configuration, such as the queue's existence, its priority levels, its plans and its size limit.
+//
+// If tx is a pool, such as a *sql.DB, the jobs are committed at once. The first such call of a process logs a warning.
 func (o Outbox) Publish(ctx context.Context, tx Tx, jobs ...Job) error {
 	s, err := o.Dialect.statements()
 	if err != nil || len(jobs) == 0 {
@@ -71,10 +81,14 @@ func (o Outbox) Publish(ctx context.Context, tx Tx, jobs ...Job) error {
 	}
 	rows := make([][4]string, len(jobs))
 	for i := range jobs {
-		if rows[i], err = jobs[i].columns(); err != nil {
+		if rows[i], err = jobs[i].columns(); err == nil && o.Dialect == Postgres {
+			err = checkExpansion([]byte(rows[i][2]))
+		}
+		if err != nil {
 			return fmt.Errorf("outbox: job %d of %d: %w", i+1, len(jobs), err)
 		}
 	}
+	o.warnOfPool(ctx, tx)
 	if _, err := tx.ExecContext(ctx, s.insert, jsonArray(rows)); err != nil {
 		return fmt.Errorf("outbox: write to the table: %w", err)
 	}

@@ -2,7 +2,6 @@ package outbox
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"crypto/rand"
 	"database/sql"
@@ -33,7 +32,8 @@ const (
 // Every replica of the app may run it. With pgx, get a *sql.DB from stdlib.OpenDBFromPool.
 //
 // Relay logs the errors of the database and of the agent, and tries again. It returns an error only if o, db or
-// FAIRLEAD_SOCKET is not valid.
+// FAIRLEAD_SOCKET is not valid. After a request without an answer, it leaves the table to other relays until its agent
+// answers and is connected to NATS.
 //
 // When ctx ends, Relay gives the batch in progress five seconds to finish. Wait for it before you close db, so that no
 // published row stays in the table. On PostgreSQL, it holds one connection of db while it publishes.
@@ -43,7 +43,7 @@ func (o Outbox) Relay(ctx context.Context, db *sql.DB) error {
 		return err
 	}
 	defer r.close()
-	logger := cmp.Or(o.Logger, slog.Default())
+	logger := o.logger()
 	for ctx.Err() == nil {
 		skip := r.holds.plan(time.Now())
 		result, err := r.moveBatch(ctx, skip)
@@ -54,12 +54,43 @@ func (o Outbox) Relay(ctx context.Context, db *sql.DB) error {
 			}
 		}
 		switch {
+		case err == nil && result.unanswered:
+			r.awaitAgent(ctx, logger)
 		case errors.Is(err, errBusy), err == nil && !result.more:
 			sleep(ctx, pollInterval)
 		case err != nil && (ctx.Err() == nil || len(r.confirmed) > 0):
 			logger.ErrorContext(ctx, "outbox: the relay cannot use the database", "error", err)
 			sleep(ctx, errorPause)
 		}
+	}
+	return nil
+}
+
+// awaitAgent returns when the agent can take jobs again, or when ctx ends. Until then, each batch would only keep the
+// table from relays whose agents work.
+func (r *relay) awaitAgent(ctx context.Context, logger *slog.Logger) {
+	for reported := time.Now(); ; sleep(ctx, errorPause) {
+		err := r.checkAgent(ctx)
+		if err == nil || ctx.Err() != nil {
+			return
+		}
+		if time.Since(reported) >= reportInterval { // the request that had no answer is in the log already
+			reported = time.Now()
+			logger.ErrorContext(ctx, "outbox: the relay leaves the table to other relays until its agent is back", "error", err)
+		}
+	}
+}
+
+// checkAgent returns an error if the agent is away, is silent, or says that it has no connection to NATS. Any other
+// failure passes, so that a socket which takes jobs but gives no status does not stop the relay for good.
+func (r *relay) checkAgent(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	switch status, err := r.agent.Status(ctx); {
+	case errors.Is(err, client.ErrNoAgent), errors.Is(err, context.DeadlineExceeded):
+		return err
+	case err == nil && !status.Broker.Connected:
+		return errors.New("the agent is not connected to NATS")
 	}
 	return nil
 }
@@ -130,9 +161,10 @@ func (r *relay) close() {
 
 // batchResult says what became of the rows of a batch.
 type batchResult struct {
-	confirmed []string // ids
-	refusals  []refusal
-	more      bool // further rows may be waiting
+	confirmed  []string // ids
+	refusals   []refusal
+	more       bool // further rows may be waiting
+	unanswered bool // a request has ended without the agent's answer
 }
 
 // moveBatch publishes the oldest rows that skip does not name, and deletes those that the agent confirms. Its error is
@@ -254,6 +286,9 @@ func (r *relay) publishToQueue(ctx context.Context, queue string, rows []*row, r
 		unanswered = unanswered[1:]
 		return nil
 	})
+	if _, refused := errors.AsType[*client.Error](err); err != nil && !refused {
+		result.unanswered = true
+	}
 	// These rows may have become jobs. They stay in the table, and their ids make it safe to send them again.
 	for _, row := range unanswered {
 		result.refusals = append(result.refusals, requestRefusal(row, err))

@@ -49,6 +49,9 @@ const (
 	maxBatchBytes = maxBatchRows * minRowBytes
 )
 
+// maxRowBytes is the size beyond which no row can be a job, even if its options repeat its payload in base64.
+const maxRowBytes = 3 * maxPayload
+
 // statements holds the SQL of one dialect. Lists are passed as JSON text, which every driver can send.
 type statements struct {
 	insert string // takes a list of [queue, tenant, payload, options]
@@ -69,20 +72,24 @@ var postgres = statements{
 		from json_array_elements($1::text::json) with ordinality as jobs (job, n)`,
 	// The query starts at the oldest row each time, because a transaction can commit after others that wrote later. The row
 	// locks keep out relays of other kinds. PostgreSQL evaluates "sized" only as far as it is read, so the last limit
-	// spares it from loading the payloads that do not fit.
+	// spares it from loading the payloads that do not fit. A row that is too large for any job has null in place of its
+	// texts, and ends the batch. "offset 0" makes PostgreSQL measure each row only once.
 	oldest: fmt.Sprintf(`with oldest as (
 			select id, queue, tenant, payload, options from outbox
 			where due <= now()
 				and queue not in (select json_array_elements_text($1::text::json))
 				and queue || '/' || tenant not in (select json_array_elements_text($2::text::json))
 				and id not in (select json_array_elements_text($3::text::json)::uuid)
-			order by due limit %d for update skip locked
+			order by due limit %[1]d for update skip locked
+		), measured as (
+			select *, coalesce(%[2]s + %[3]s, %[4]d) as bytes from oldest offset 0
 		), sized as (
-			select *, row_number() over earlier as n, sum(octet_length(payload::text)) over earlier as total
-			from oldest window earlier as (rows unbounded preceding)
+			select *, row_number() over earlier as n, sum(bytes) over earlier as total
+			from measured window earlier as (rows unbounded preceding)
 		)
-		select id::text, queue, tenant, payload::text, options::text from sized
-		limit (select n from sized where total >= %d limit 1)`, maxBatchRows, maxBatchBytes),
+		select id::text, queue, tenant, case when bytes < %[4]d then payload::text end, case when bytes < %[4]d then options::text end
+		from sized limit (select n from sized where total >= %[5]d limit 1)`,
+		maxBatchRows, textBytes("payload"), textBytes("options"), maxRowBytes, maxBatchBytes),
 	delete: `delete from outbox where id = any (array(select json_array_elements_text($1::text::json)::uuid))`,
 	stats:  `select count(*), coalesce(extract(epoch from clock_timestamp()) - extract(epoch from min(due)), 0)::float8 from outbox`,
 	claim:  claimByLock,
@@ -147,6 +154,7 @@ func (t *table) read(ctx context.Context, from querier, skip *skipList) (batch [
 		if err := rows.Scan(&r.id, &r.queue, &r.tenant, &r.payload, &r.options); err != nil {
 			return nil, err
 		}
+		r.oversized = r.payload == nil && r.options == nil
 		batch = append(batch, r)
 		size += r.size()
 	}
@@ -195,7 +203,12 @@ func claimByLock(ctx context.Context, t *table, skip *skipList) (claim, []row, e
 		if batch, err = l.lockAndRead(ctx, skip); err == nil && len(batch) > 0 && detach() {
 			return l, batch, nil
 		}
-		_ = l.tx.Rollback() // it has changed nothing
+		// The transaction has changed nothing. Monitors count each rollback as a failure, so an idle relay commits.
+		if err == nil || errors.Is(err, errBusy) {
+			err = cmp.Or(l.tx.Commit(), err)
+		} else {
+			_ = l.tx.Rollback() // err is the cause
+		}
 	}
 	l.close()
 	return nil, nil, cmp.Or(err, ctx.Err())

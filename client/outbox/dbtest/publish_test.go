@@ -126,6 +126,11 @@ func manyHeaders(count int) map[string]string {
 	return headers
 }
 
+func withTrace(headers map[string]string) map[string]string {
+	headers["traceparent"], headers["tracestate"] = everyOption().Headers["traceparent"], "x=1"
+	return headers
+}
+
 func TestPublishRefusesWhatTheAgentRefuses(t *testing.T) {
 	t.Parallel()
 	d, a := newDatabase(t, outbox.SQLite), startAgent(t, "name: mail, fair_share: true", "name: "+strings.Repeat("q", 48))
@@ -163,6 +168,7 @@ func TestPublishRefusesWhatTheAgentRefuses(t *testing.T) {
 		{{Timeout: 365 * day}, {Timeout: 365*day + 1}},
 		{{Timeout: 1}, {Timeout: -1}},
 		{{Headers: manyHeaders(64)}, {Headers: manyHeaders(65)}},
+		{{Headers: withTrace(manyHeaders(64))}, {Headers: withTrace(manyHeaders(65))}},
 		{{Headers: h{"a": x(8191)}}, {Headers: h{"a": x(8192)}}},
 		{{Headers: h{"tracestate": x(1024)}}, {Headers: h{"tracestate": x(1025)}}},
 		{{Headers: h{"a-b": ""}}, {Headers: h{"a b": ""}}},
@@ -217,4 +223,11 @@ func TestPublishRefusesWhatJSONBRefusesAndSparesTheTransaction(t *testing.T) {
 	}
 	check(t, tx.Commit())
 	expect.Equal(t, "rows", d.stats().Rows, accepted)
+}
+
+func TestAPoolStillPublishes(t *testing.T) {
+	onEachDatabase(t, func(t *testing.T, d *database) {
+		check(t, d.box(nil).Publish(t.Context(), d.DB, new(ledger).next(2, "mail", "acme")...))
+		expect.Equal(t, "rows", d.stats().Rows, 2)
+	})
 }

@@ -264,3 +264,24 @@ func TestADelayedRowThatIsPublishedAgainAfterItsTimeIsOneJob(t *testing.T) {
 		}
 	}
 }
+
+func TestARelayWithNothingToDoRollsNothingBack(t *testing.T) {
+	t.Parallel()
+	d, a := newDatabase(t, outbox.Postgres), startAgent(t)
+	for _, lock := range []string{"select 1", "select pg_advisory_xact_lock(1179402050, 'outbox'::regclass::oid::int)"} { // idle, and then second in line
+		tx := d.begin()
+		_, err := tx.Exec(lock)
+		check(t, err)
+		var begun, committed atomic.Int32
+		p := &probe{step: func(name string) {
+			if counter := map[string]*atomic.Int32{"begin": &begun, stepCommitted: &committed}[name]; counter != nil {
+				counter.Add(1)
+			}
+		}}
+		stop := p.startRelay(d, a)
+		eventually(t, "the relay has begun its fourth transaction", func() bool { return begun.Load() >= 4 })
+		expect.Equal(t, "whether it has committed the first three", committed.Load() >= 3, true)
+		stop()
+		check(t, tx.Commit())
+	}
+}
