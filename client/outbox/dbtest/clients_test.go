@@ -164,6 +164,8 @@ func limitsOfTheAgent() [][2]options {
 	x := func(n int) string { return strings.Repeat("x", n) }
 	in := func(days int) string { return time.Now().UTC().AddDate(0, 0, days).Format(time.RFC3339) }
 	header := func(name, value string) options { return options{"headers": options{name: value}} }
+	traced := manyHeaders(64)
+	traced["tracestate"] = "a=1"
 	return [][2]options{
 		{{"key": x(128)}, {"key": x(129)}},
 		{{"key": x(122) + "é"}, {"key": x(123) + "é"}},
@@ -201,7 +203,7 @@ func limitsOfTheAgent() [][2]options {
 		{{"ttl": "2d", "at": in(1)}, {"ttl": "1d", "at": in(2)}},
 		{{"timeout": "365d"}, {"timeout": "365d1s"}},
 		{{"timeout": 1}, {"timeout": -1}},
-		{{"headers": manyHeaders(64)}, {"headers": manyHeaders(65)}},
+		{{"headers": traced}, {"headers": manyHeaders(65)}},
 		{header("a", x(8191)), header("a", x(8192))},
 		{header("tracestate", x(1024)), header("tracestate", x(1025))},
 		{header("a", "1 2"), header("a", "1\x002")},

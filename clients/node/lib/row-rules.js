@@ -127,7 +127,7 @@ function checkTimes({ delay, at, ttl, timeout }) {
 /** @type {(headers: Fields) => void} */
 function checkHeaders(headers) {
   const seen = new Set();
-  let size = 0;
+  const sizes = [];
   for (const [given, value] of Object.entries(headers)) {
     const name = given.toLowerCase();
     const isTrace = name === 'traceparent' || name === 'tracestate';
@@ -136,9 +136,9 @@ function checkHeaders(headers) {
     if (seen.has(name)) throw refusal(`the header ${shown(name)} is given twice, with different capitalisation`, 'invalid_header');
     seen.add(name);
     checkText(`the header ${shown(name)}`, value, isTrace ? MAX_VALUE : MAX_HEADER_BYTES);
-    if (!isTrace) size += name.length + Buffer.byteLength(value);
+    if (!isTrace) sizes.push(name.length + Buffer.byteLength(value));
   }
-  if (seen.size > MAX_HEADERS || size > MAX_HEADER_BYTES) {
+  if (sizes.length > MAX_HEADERS || sizes.reduce((sum, size) => sum + size, 0) > MAX_HEADER_BYTES) {
     throw refusal(`a job can have at most ${MAX_HEADERS} headers, with ${MAX_HEADER_BYTES} bytes in total: put the rest into the payload`, 'invalid_header');
   }
 }

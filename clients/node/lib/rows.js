@@ -15,7 +15,7 @@ function outboxRow(queue, data, options = {}) {
   if ('socket' in options) throw new TypeError("a row has no option socket, because its job goes to the relay's agent: leave it out");
   const message = draft(data, options);
   const body = Buffer.from(/** @type {Uint8Array} */ (message.body));
-  const given = trimmed({ ...message.fields, contentType: message.contentType ?? '' }, ['key', 'lock']).filter(([, value]) => value);
+  const given = trimmed({ ...message.fields, contentType: `${message.contentType ?? ''}` }, ['key', 'lock']).filter(([, value]) => value);
   const headers = Object.fromEntries(trimmed(message.headers));
   const { key = '', contentType = '', lockLimit, ...fields } = checkJob(queue, body, Object.fromEntries(given), headers);
   // By default, a repeat that is due is not compared with the job that was delayed.

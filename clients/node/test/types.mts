@@ -1,5 +1,5 @@
 // What programs write, for the compiler alone: npm run types.
-import { FairleadError, job, publish, publishBatch, Reject, RetryAfter, setPlan, Snooze, subscribe, wait, work, type Delivery, type Handler, type Message, type StepHandler } from 'fairlead';
+import { FairleadError, job, outboxRow, publish, publishBatch, Reject, RetryAfter, setPlan, Snooze, subscribe, wait, work, type Delivery, type Handler, type Message, type StepHandler } from 'fairlead';
 import { FakeAgent, message } from 'fairlead/testing';
 
 await work('orders', async ({ data }: Message, { signal }) => {
@@ -101,3 +101,6 @@ await work('orders', research);
 await work('orders', (got) => got.step('a', () => 1));
 await agent.work('orders', { research, other: (got) => got.sleep('nap', 1000) });
 console.log((await job('orders', 17)).steps?.[0]?.at.getTime(), await setPlan('acme', null, { queue: 'orders' }));
+console.log(outboxRow('orders', { order: 17 }, { key: 'acme', lockLimit: 2 }).options.length);
+// @ts-expect-error: a row goes to the relay's agent
+outboxRow('orders', '', { socket: '/run/other.sock' });

@@ -157,7 +157,7 @@ def _moment(text: str) -> datetime:
 
 
 def _check_headers(headers: Mapping[str, str]) -> None:
-    seen, size = set(), 0
+    seen, sizes = set(), []
     for given, value in headers.items():
         name = given.lower()
         is_trace = name in ("traceparent", "tracestate")
@@ -167,7 +167,8 @@ def _check_headers(headers: Mapping[str, str]) -> None:
             raise _refusal(f"the header {name!r:.64} is given twice, with different capitalisation", "invalid_header")
         seen.add(name)
         _check_text(f"the header {name:.64}", value, MAX_VALUE if is_trace else MAX_HEADER_BYTES)
-        size += 0 if is_trace else len(name) + len(value.encode())
-    if len(headers) > MAX_HEADERS or size > MAX_HEADER_BYTES:
+        if not is_trace:
+            sizes.append(len(name) + len(value.encode()))
+    if len(sizes) > MAX_HEADERS or sum(sizes) > MAX_HEADER_BYTES:
         limits = f"{MAX_HEADERS} headers, with {MAX_HEADER_BYTES} bytes in total"
         raise _refusal(f"a job can have at most {limits}: put the rest into the payload", "invalid_header")

@@ -14,7 +14,8 @@ module Fairlead
         given = draft.fields.to_h { |name, text| [name, Draft::PERCENT_ENCODED.include?(name) ? text : text.gsub(SPACE, "")] }
         headers = draft.headers.transform_values { |text| text.gsub(SPACE, "") }
         fields = RowRules.new(given.reject { |_, text| text.empty? }, scaled: marks.key?(:priority_scale)).check(queue.to_s, draft.data, headers)
-        { queue: queue.to_s, tenant: fields.fetch(:key, ""), payload: "null", options: options(fields.except(:key).merge(marks), headers, draft.data) }
+        tenant = fields.delete(:key) || ""
+        { queue: queue.to_s, tenant:, payload: "null", options: options(fields.merge(marks), headers, draft.data) }
       end
 
       private

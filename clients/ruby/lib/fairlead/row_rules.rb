@@ -143,10 +143,11 @@ module Fairlead
         refuse("the header name #{name[0, 64].inspect} is reserved: use another name", "invalid_header") if RESERVED.match?(name)
         check_text("the header #{name[0, 64]}", text, Draft::TRACE_HEADERS.include?(name) ? MAX_VALUE : MAX_HEADER_BYTES)
       end
-      size = headers.except(*Draft::TRACE_HEADERS).sum { |name, text| name.bytesize + text.bytesize }
-      return if headers.size <= MAX_HEADERS && size <= MAX_HEADER_BYTES
+      sizes = headers.except(*Draft::TRACE_HEADERS).map { |name, text| name.bytesize + text.bytesize }
+      return if sizes.size <= MAX_HEADERS && sizes.sum <= MAX_HEADER_BYTES
 
-      refuse("a job can have at most #{MAX_HEADERS} headers, with #{MAX_HEADER_BYTES} bytes in total: put the rest into the payload", "invalid_header")
+      limits = "#{MAX_HEADERS} headers, with #{MAX_HEADER_BYTES} bytes in total"
+      refuse("a job can have at most #{limits}: put the rest into the payload", "invalid_header")
     end
   end
 end
