@@ -9,6 +9,7 @@ require_relative "active_job/early_tenant"
 require_relative "active_job/iteration"
 require_relative "active_job/move_back"
 require_relative "active_job/move_over"
+require_relative "active_job/no_deferral"
 require_relative "active_job/pauses"
 require_relative "active_job/recurring_file"
 require_relative "active_job/verdicts"
@@ -44,7 +45,7 @@ ActiveSupport.on_load(:active_job) do
   prepend Fairlead::ActiveJob::Verdicts
   prepend Fairlead::ActiveJob::Iteration
   prepend Fairlead::ActiveJob::Pauses
-  Fairlead::ActiveJob::EarlyTenant.install unless Fairlead::ActiveJob::AfterCommit::NEEDED
+  [Fairlead::ActiveJob::EarlyTenant, Fairlead::ActiveJob::NoDeferral].each(&:install) unless Fairlead::ActiveJob::AfterCommit::NEEDED
 
   # Active Job has this setting since 7.2. Before that, the adapter honours it.
   class_attribute :enqueue_after_transaction_commit, instance_accessor: false, default: true if Fairlead::ActiveJob::AfterCommit::NEEDED

@@ -92,6 +92,9 @@ module Fairlead
       pool.call("GET", "/v1/queues").json["queues"].map { |one| one["name"] }
     end
 
+    # Whether the agent has the setting +outbox+, which makes it relay that table's rows.
+    def relays? = pool.call("GET", "/v1/status").json.key?("outbox")
+
     # Raises Error unless the agent takes jobs for this queue. Unlike a read, an empty batch makes a dev agent create the queue.
     def check(queue)
       pool.call("POST", "#{Address.queue(queue)}/batch")

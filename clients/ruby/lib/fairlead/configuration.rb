@@ -18,7 +18,7 @@ module Fairlead
       end
     end
 
-    attr_reader :socket, :logger, :fair_share, :event_fair_share, :plan, :priority, :queue_names, :mailer_kinds
+    attr_reader :socket, :logger, :fair_share, :event_fair_share, :plan, :priority, :queue_names, :mailer_kinds, :outbox, :outbox_schema
 
     def initialize
       @logger = StandardErrorLog
@@ -68,6 +68,24 @@ module Fairlead
       raise ArgumentError, "mailer_kinds is #{wanted.inspect}: use true or false" unless [true, false].include?(wanted)
 
       @mailer_kinds = wanted
+    end
+
+    # Active Job: a job that is enqueued inside a transaction of this database becomes a row of its table +outbox+. It takes true for the
+    # primary database, or a class of Active Record or its name. It keeps only the name, because Rails may reload the class.
+    def outbox=(database)
+      @outbox = case database
+                when nil, false then nil
+                when true then "ActiveRecord::Base"
+                when Class, /\A(::)?[A-Z]/ then database.to_s
+                else raise ArgumentError, "outbox is #{database.inspect}: use true, or the name of a class such as \"ShopRecord\""
+                end
+    end
+
+    # Active Job: the schema of the table +outbox+. With nil, it is "public".
+    def outbox_schema=(name)
+      raise ArgumentError, "outbox_schema is #{name.inspect}: use a schema's name" unless name.nil? || (name.is_a?(String) && !name.empty?)
+
+      @outbox_schema = name
     end
 
     private

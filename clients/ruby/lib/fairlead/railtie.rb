@@ -32,5 +32,12 @@ module Fairlead
     config.after_initialize do
       Fairlead::ActiveJob::Limits.check if defined?(Fairlead::ActiveJob::ConcurrencyControls)
     end
+
+    config.after_initialize do
+      next unless Fairlead.configuration.outbox
+
+      require_relative "active_job/outbox"
+      Fairlead::ActiveJob::Outbox.check_setting
+    end
   end
 end

@@ -3,6 +3,7 @@
 require_relative "after_commit"
 require_relative "entry"
 require_relative "execution"
+require_relative "outbox"
 require_relative "routing"
 
 module ActiveJob
@@ -17,13 +18,17 @@ module ActiveJob
 
       def enqueue_at(job, timestamp)
         entry = Fairlead::ActiveJob::Entry.new(job, timestamp)
+        return Fairlead::ActiveJob::Outbox.write([entry]) if Fairlead::ActiveJob::Outbox.takes?(job)
+
         Fairlead::ActiveJob::AfterCommit.run(job) { routing.publish(entry) }
       end
 
       # Stores the jobs of each queue as one batch, and returns how many were not discarded. If some fail, it tries all and then raises.
       def enqueue_all(jobs)
         entries = jobs.map { |job| Fairlead::ActiveJob::Entry.new(job, job.scheduled_at&.to_f) }
-        entries.group_by { |entry| Fairlead::ActiveJob::AfterCommit.wanted?(entry.job) }.each_value do |group|
+        rows, direct = entries.partition { |entry| Fairlead::ActiveJob::Outbox.takes?(entry.job) }
+        Fairlead::ActiveJob::Outbox.write(rows)
+        direct.group_by { |entry| Fairlead::ActiveJob::AfterCommit.wanted?(entry.job) }.each_value do |group|
           Fairlead::ActiveJob::AfterCommit.run(group.first.job) { routing.publish_all(group) }
         end
         entries.count { |entry| !entry.discarded? }

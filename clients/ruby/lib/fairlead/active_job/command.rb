@@ -43,6 +43,7 @@ module Fairlead
         served = @options[:capsule] ? {} : queues
         load_for_checks
         check_foreign_settings(served.keys)
+        check_outbox
         @waiting = !@check_only # a signal may end the wait for the agent, and that is no failure
         probe = AgentProbe.new(wait: @waiting)
         serve(with_recurring(without_unneeded(served, probe), probe))
@@ -121,6 +122,11 @@ module Fairlead
         warnings.each { |text| Fairlead.logger.warn(text) }
       rescue StandardError, ScriptError => e # this reads the insides of other gems, which may change
         Fairlead.logger.warn("the settings of other backends are not checked: #{e.message}")
+      end
+
+      # Only --check asks the agent: the relay may run elsewhere, and a worker would then warn at every start.
+      def check_outbox
+        [*Outbox.warnings, *(Outbox.relay_warning if @check_only)].each { |text| Fairlead.logger.warn(text) }
       end
 
       def sidekiq_warnings(served)

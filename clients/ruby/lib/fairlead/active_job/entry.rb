@@ -52,6 +52,17 @@ module Fairlead
         @message.merge(priority: level)
       end
 
+      # Returns the job as a row of the outbox. The agent may be down, so the row leaves the level and an inherited plan for it to resolve.
+      # A relay may repeat a row, so its id must make a repeat a duplicate.
+      def row
+        options = @message.except(:data).merge(priority: @priority.is_a?(Numeric) ? @priority.clamp(-1, MAX_LEVELS).floor : @priority)
+        options[:dedup] = :window if options[:dedup] == :none
+        marks = {}
+        marks[:priority_scale] = "nearest" if @priority.is_a?(Numeric) && options[:priority].nonzero? # every queue has the level 0
+        marks[:plan_optional] = true if @tenant.plan && @tenant.plan_inherited
+        Row.build(queue, Draft.new(@message[:data], **options), marks)
+      end
+
       # Leaves an inherited plan out of the publish, and returns whether there was one. The payload keeps it for the job's own children.
       def drop_inherited_plan
         @tenant.plan_inherited && !@message.delete(:plan).nil?
