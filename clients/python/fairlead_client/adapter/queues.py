@@ -7,18 +7,22 @@ import re
 import time
 from collections.abc import Iterable, Mapping
 from functools import lru_cache, partial
-from typing import Any, Callable, NamedTuple
+from typing import Any, Callable, Literal, NamedTuple
 
 from ..connection import configured, queue_path, shared
 from ..errors import FairleadError
 from ..outages import without_waiting
 from ..publishing import Published, publish
+from ..rows import OutboxRow, marked_row
 from ..values import MAX_KIND, Payload
 from .tenants import agent_key
 
 MAX_NAME = 48
 MAX_LEVELS = 100
 REFRESH = 60.0  # seconds for which a queue's levels are remembered
+
+Scale = Literal["nearest", "reversed", "relative"]
+"""How the agent maps a priority to a level: 0 is the highest level, the lowest, or the queue's default."""
 
 lenient_sockets: set[str] = set()  # of fake agents that accept any level, so that no refusal reveals a queue's levels
 
@@ -28,6 +32,10 @@ _FOREIGN = re.compile("[^A-Za-z0-9_-]")
 @lru_cache(maxsize=1024)
 def _plain(name: str) -> str:
     return _FOREIGN.sub("-", name)
+
+
+def _fitted(kind: str) -> str:
+    return kind.encode()[-MAX_KIND:].decode(errors="ignore")
 
 
 class Queue(NamedTuple):
@@ -130,7 +138,7 @@ class Queues:
         for its leader, so a number is tried without that. A long ``kind`` keeps its end, and a long ``key`` is shortened by
         :func:`agent_key`.
         """
-        options.update(key=agent_key(key), kind=kind.encode()[-MAX_KIND:].decode(errors="ignore"), socket=self._socket)
+        options.update(key=agent_key(key), kind=_fitted(kind), socket=self._socket)
 
         try:
             return publish(self.name(theirs), data, priority=self._priority(theirs, level), **options)
@@ -141,6 +149,20 @@ class Queues:
                 raise
         self._fetch(theirs)  # its levels were unknown, or it has lost some
         return publish(self.name(theirs), data, priority=self._priority(theirs, level), **options)
+
+    def row(
+        self, theirs: str, data: Payload, *, key: str, kind: str, priority: int, scale: Scale, plan_inherited: bool, **options: Any
+    ) -> OutboxRow:
+        """Return a task as a row of the outbox. The agent may be down, so the row leaves the level and an inherited plan for it to resolve.
+
+        ``priority`` is the framework's own. Only a row that needs a mark gets one, so that an older agent takes the other rows.
+        """
+        marks: dict[str, object] = {"plan_optional": True} if plan_inherited else {}
+        if priority or scale == "reversed":
+            marks["priority_scale"] = scale
+        if priority or scale != "relative":
+            options["priority"] = min(max(priority, -MAX_LEVELS), MAX_LEVELS)
+        return marked_row(self.name(theirs), data, {**options, "key": agent_key(key), "kind": _fitted(kind)}, marks)
 
     def _priority(self, theirs: str, level: int | Callable[[Queue], int] | None) -> int | None:
         if level is None:

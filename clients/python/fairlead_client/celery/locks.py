@@ -20,7 +20,7 @@ def assign_lock(headers: dict[str, Any], task: Mapping[str, Any]) -> Lock:
 
     ``task`` has the fields of Celery's protocol.
     """
-    if task.get("retries") and headers.get(LOCK) is None and (request := _running(task["id"])) is not None:
+    if task.get("retries") and headers.get(LOCK) is None and (request := running_request(task["id"])) is not None:
         for name in (LOCK, LIMIT):
             value = request.get(name) or (request.headers or {}).get(name)  # protocol 1 has them only in request.headers
             if value is not None and headers.get(name) is None:
@@ -31,7 +31,7 @@ def assign_lock(headers: dict[str, Any], task: Mapping[str, Any]) -> Lock:
     return lock
 
 
-def _running(task_id: str) -> Any:
+def running_request(task_id: str) -> Any:
     """Return the request of the running task with this id, or None."""
     requests = (request for task in reversed(_task_stack.stack) for request in reversed(task.request_stack.stack))
     return next((request for request in requests if request.id == task_id and not request.called_directly), None)

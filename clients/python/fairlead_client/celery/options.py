@@ -6,7 +6,7 @@ from __future__ import annotations
 
 import logging
 from contextlib import suppress
-from typing import Any, NoReturn
+from typing import TYPE_CHECKING, Any, NoReturn
 from urllib.parse import unquote
 
 from celery.backends.rpc import RPCBackend
@@ -15,6 +15,9 @@ from celery.exceptions import ImproperlyConfigured
 from ..adapter.queues import Queues
 from ..errors import FairleadError
 from .feed import Demand
+
+if TYPE_CHECKING:
+    from ..django_outbox.table import Table
 
 log = logging.getLogger("fairlead_client")
 
@@ -39,6 +42,7 @@ class Options:
         self.capsule = client.transport_options.get("capsule")  #: the one that consumers pull from; None leaves that to their queues
         if self.capsule is not None and not (isinstance(self.capsule, str) and self.capsule):
             raise ImproperlyConfigured(f"broker_transport_options['capsule'] is {self.capsule!r}: use the name of a capsule, or None")
+        self.outbox = _outbox(client.transport_options.get("outbox"))  #: takes the new tasks that are sent inside a transaction of its database
         self._capsule_queues: list[str] = []  # once the agent has said
         self._warned = ""  # the latest mismatch that was logged
         self._obstacles: dict[frozenset[str], str] = {}
@@ -46,6 +50,10 @@ class Options:
             self.queues = Queues(client.transport_options.get("queue_names"), "broker_transport_options['queue_names']", self.socket)
         except ValueError as problem:
             raise ImproperlyConfigured(str(problem)) from None
+
+    def open_outbox(self) -> Table | None:
+        """Return the outbox if this thread has a transaction open in its database."""
+        return self.outbox if self.outbox and self.outbox.in_transaction() else None
 
     def demand(self, names: list[str], slots: int, *, helper: bool) -> Demand:
         """Return what a consumer of these queues pulls.
@@ -96,6 +104,21 @@ class Options:
             if queue.definition.get("single_active_consumer"):  # two capsules would compete for its lease
                 return f"queue {queue.name} has a single active consumer, so the agent's configuration needs a capsule of these queues with order: strict"
         return ""
+
+
+def _outbox(option: Any) -> Table | None:
+    if option is None or option is False:
+        return None
+    try:
+        from django.core.exceptions import ImproperlyConfigured as WithoutSettings
+
+        from ..django_outbox.table import table_for
+    except ImportError as problem:
+        raise ImproperlyConfigured(f"broker_transport_options['outbox'] works only in a Django app: {problem}") from None
+    try:
+        return table_for(option)
+    except (ValueError, WithoutSettings) as problem:
+        raise ImproperlyConfigured(f"broker_transport_options['outbox']: {problem}") from None
 
 
 def _socket(client: Any) -> str | None:

@@ -9,9 +9,9 @@ from .options import ORDER_STRATEGIES, Options
 
 DEFAULT_STRATEGY = "celery.worker.strategy:default"
 
-# The adapter reads the first four, and kombu reads the rest for every transport.
+# The adapter reads the first five, and kombu reads the rest for every transport.
 _USED_OPTIONS = {
-    "queue_names", "priority_order", "queue_order_strategy", "capsule", "body_encoding", "deadletter_queue",
+    "queue_names", "priority_order", "queue_order_strategy", "capsule", "outbox", "body_encoding", "deadletter_queue",
     "max_retries", "interval_start", "interval_step", "interval_max", "connect_retries_timeout", "errback", "callback",
 }  # fmt: skip
 _PREFIX_OPTIONS = ("global_keyprefix", "queue_name_prefix")

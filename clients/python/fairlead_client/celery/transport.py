@@ -60,8 +60,9 @@ class Transport(virtual.Transport):
         return {}
 
     def establish_connection(self) -> Any:
-        with translated(), within_timeout(publish_arguments()):
-            shared(self.options.socket).call("GET", "/v1/status")
+        if not self.options.open_outbox():  # a row needs no agent, and a direct publish reports its absence itself
+            with translated(), within_timeout(publish_arguments()):
+                shared(self.options.socket).call("GET", "/v1/status")
         self._pid = os.getpid()
         return super().establish_connection()
 

@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import json
 import logging
 import math
 import re
@@ -24,6 +25,7 @@ from django.utils.crypto import get_random_string
 from ..adapter import locks, tenants
 from ..adapter.queues import MAX_NAME, Queue
 from ..aio import in_thread
+from ..django_outbox.table import Table
 from ..errors import FairleadError
 from ..lookup import job
 from ..outages import pause
@@ -79,8 +81,11 @@ class Backend(BaseTaskBackend):
         plan = plans.choose(self.config.plan, tenant, task.module_path, args, kwargs)
         envelope = Envelope.of(result, tenant, plan)
         lock = self._lock_of(task, args, kwargs)
-        store = partial(self._store, result, envelope, envelope.encode(), lock)  # encoded now, so that a bad argument fails before the commit
-        if self.config.on_commit:
+        payload = envelope.encode()  # now, so that a bad argument fails before the commit
+        store = partial(self._store, result, envelope, payload, lock)
+        if self.config.outbox and self.config.outbox.in_transaction():
+            self._write_row(self.config.outbox, result, envelope, payload, lock)
+        elif self.config.on_commit:
             transaction.on_commit(store, using=self.config.on_commit)
         else:
             store()
@@ -99,7 +104,7 @@ class Backend(BaseTaskBackend):
 
     def _plan_in_queue(self, envelope: Envelope) -> str:
         """Return the plan to publish with. Each queue has its own plans, so an inherited plan applies only where it is defined."""
-        if envelope.plan and envelope.plan == plans.inherited(envelope.tenant):
+        if _inherits_plan(envelope):
             return envelope.plan if envelope.plan in (self.config.queue_names.get(envelope.queue).definition.get("plans") or ()) else ""
         return envelope.plan
 
@@ -110,15 +115,25 @@ class Backend(BaseTaskBackend):
         while True:
             try:
                 self.config.queue_names.publish(
-                    envelope.queue, payload, content_type="application/json", id=result.id, kind=envelope.task, key=envelope.tenant.key,
-                    weight=envelope.tenant.weight, at=envelope.run_after, level=partial(level_of, envelope.priority) if envelope.priority else None,
-                    lock=lock.name, lock_limit=lock.limit, plan=self._plan_in_queue(envelope),
+                    envelope.queue, payload, level=partial(level_of, envelope.priority) if envelope.priority else None,
+                    plan=self._plan_in_queue(envelope), **_job_options(result, envelope, lock),
                 )  # fmt: skip
                 break
             except FairleadError as error:
                 unknown = error if error.code == "outcome_unknown" else unknown
                 if not is_temporary(error) or time.monotonic() >= end or not pause(RETRY_PAUSE):
                     raise (unknown or error) from None  # a later refusal does not prove that nothing was stored
+        self._announce(result, envelope)
+
+    def _write_row(self, table: Table, result: TaskResult, envelope: Envelope, payload: bytes, lock: locks.Lock) -> None:
+        row = self.config.queue_names.row(
+            envelope.queue, payload, priority=envelope.priority, scale="relative", plan=envelope.plan, plan_inherited=_inherits_plan(envelope),
+            **_job_options(result, envelope, lock),
+        )  # fmt: skip
+        table.insert(row)
+        self._announce(result, envelope)
+
+    def _announce(self, result: TaskResult, envelope: Envelope) -> None:
         results.update(result, enqueued_at=results.local(envelope.enqueued_at))
         task_enqueued.send(type(self), task_result=result)
 
@@ -128,7 +143,17 @@ class Backend(BaseTaskBackend):
         if parts is None:
             raise TaskResultDoesNotExist(result_id)
         try:
-            found = job(parts[1], id=result_id, payload=True, socket=self.config.socket)
+            return self._stored_result(parts[1], result_id)
+        except TaskResultDoesNotExist:
+            if self.config.outbox is None:
+                raise
+        if payload := self.config.outbox.payload_of(parts[1], result_id):
+            return results.of_envelope(Envelope.read(json.loads(payload)), result_id, self.alias)
+        return self._stored_result(parts[1], result_id)  # the relay may have moved its row between the two lookups
+
+    def _stored_result(self, queue: str, result_id: str) -> TaskResult:
+        try:
+            found = job(queue, id=result_id, payload=True, socket=self.config.socket)
         except FairleadError as error:
             if error.code in ("unknown_job", "unknown_queue"):
                 raise TaskResultDoesNotExist(error.message) from None
@@ -137,6 +162,18 @@ class Backend(BaseTaskBackend):
 
     async def aget_result(self, result_id: str) -> TaskResult:
         return await _in_sync_thread(partial(self.get_result, result_id=result_id))
+
+
+def _job_options(result: TaskResult, envelope: Envelope, lock: locks.Lock) -> dict[str, Any]:
+    """Return the options of a task's job that do not depend on its queue's settings."""
+    return {
+        "content_type": "application/json", "id": result.id, "kind": envelope.task, "key": envelope.tenant.key,
+        "weight": envelope.tenant.weight, "at": envelope.run_after, "lock": lock.name, "lock_limit": lock.limit,
+    }  # fmt: skip
+
+
+def _inherits_plan(envelope: Envelope) -> bool:
+    return bool(envelope.plan) and envelope.plan == plans.inherited(envelope.tenant)
 
 
 async def _in_sync_thread(call: Callable[[], TaskResult]) -> TaskResult:
@@ -154,7 +191,10 @@ def is_temporary(error: FairleadError) -> bool:
 
 
 def level_of(priority: int, queue: Queue) -> int:
-    """Spread the priorities above 0 evenly over the levels above the queue's default, and those below 0 over the levels below."""
+    """Spread the priorities above 0 evenly over the levels above the queue's default, and those below 0 over the levels below.
+
+    The agent applies the same rule to a row of the outbox.
+    """
     room = queue.default_level if priority > 0 else queue.levels - 1 - queue.default_level
     if priority and not room:
         _warn_once(queue.name, "above" if priority > 0 else "below")

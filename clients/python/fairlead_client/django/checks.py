@@ -11,6 +11,7 @@ from django.conf import settings
 from django.core import checks
 
 from ..adapter.queues import Queue
+from ..django_outbox.checks import check_outbox
 from ..errors import FairleadError
 from .options import BadOptions
 
@@ -33,6 +34,8 @@ def check_settings(backend: Backend) -> Iterator[checks.CheckMessage]:
 
 def check_deployment(backend: Backend) -> Iterator[checks.CheckMessage]:
     try:
+        if backend.config.outbox:
+            yield from check_outbox(backend.config.outbox, backend.config.socket)
         yield from check_queues(backend, backend.config.queue_names.check(backend.queue_list))
     except BadOptions:
         return  # check_settings has said so

@@ -8,14 +8,13 @@ from collections.abc import Iterable, Mapping
 from functools import partial
 from typing import Any, Callable, NamedTuple
 
-from django.conf import settings
 from django.core.exceptions import ImproperlyConfigured
-from django.db import DEFAULT_DB_ALIAS
 from django.utils.module_loading import import_string
 
 from ..adapter.queues import Queues
 from ..adapter.tenants import Picker
 from ..connection import configured
+from ..django_outbox.table import Table, database_alias, table_for
 from ..errors import seconds
 
 ENQUEUE_TIMEOUT = 5.0  # seconds: enough for a sidecar to restart
@@ -29,6 +28,7 @@ class Options(NamedTuple):
     enqueue_timeout: float
     lock: Picker | None  #: returns a name, a name and a limit, or None
     plan: Picker | None  #: returns the name of the tenant's plan, or None
+    outbox: Table | None = None  #: takes the tasks that are enqueued inside a transaction of its database
 
 
 class BadOptions(ImproperlyConfigured):  # type: ignore[misc] # Django has no types
@@ -67,10 +67,11 @@ def read(alias: str, given: Any, queues: Iterable[str]) -> Options:
         option("tenant", _picker),
         socket,
         option("queue_names", queue_names),
-        option("on_commit", _database),
+        option("on_commit", database_alias),
         option("enqueue_timeout", _timeout),
         option("lock", partial(_picker, example="lock_of")),
         option("plan", partial(_picker, example="plan_of")),
+        option("outbox", table_for),
     )
     if problems:
         raise BadOptions(*problems)
@@ -93,15 +94,6 @@ def _picker(value: Any, example: str = "tenant_of") -> Picker | None:
 def _socket(value: Any) -> str | None:
     path = configured(value)  # checks FAIRLEAD_SOCKET too
     return path if value else None
-
-
-def _database(value: Any) -> str:
-    if value is None or value is False:
-        return ""
-    alias = DEFAULT_DB_ALIAS if value is True else value
-    if not isinstance(alias, str) or alias not in settings.DATABASES:
-        raise ValueError(f"DATABASES has no {alias!r}: use True for the default database, or an alias")
-    return alias
 
 
 def _timeout(value: Any) -> float:
