@@ -6,6 +6,8 @@ import (
 
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/fairlead/fairlead/agent/broker/wire"
 )
 
 // Storage describes how durably a queue's stream stores its messages. The zero value means that the agent has no
@@ -23,7 +25,7 @@ type Storage struct {
 // Storage returns the durability settings of a queue's stream, and records the health of its replicas. It blocks for
 // one request to NATS.
 func (c *Client) Storage(ctx context.Context, queue string) (Storage, error) {
-	stream, err := c.wire.Stream(ctx, c.names.Stream(queue))
+	stream, err := wire.Roughly(c.wire.Stream(ctx, c.names.Stream(queue)))
 	if errors.Is(err, nats.ErrPermissionViolation) {
 		return Storage{}, nil // Missing reports the denied permission
 	}

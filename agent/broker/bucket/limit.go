@@ -6,6 +6,8 @@ import (
 	"fmt"
 
 	"github.com/nats-io/nats.go"
+
+	"github.com/fairlead/fairlead/agent/broker/wire"
 )
 
 // codeMaxConsumers is JetStream's error code for a stream that has reached its consumer limit.
@@ -20,7 +22,7 @@ func atConsumerLimit(err error) bool {
 // needed because NATS gives the same error for the limits of the stream, the account and the server.
 func (b *Bucket) explainLimit(ctx context.Context, refusal error) error {
 	name := "KV_" + b.name
-	stream, err := b.w.Stream(ctx, name)
+	stream, err := wire.Roughly(b.w.Stream(ctx, name))
 	if err != nil {
 		return fmt.Errorf("each agent needs a consumer on stream %s: raise max_consumers (%w)", name, refusal)
 	}

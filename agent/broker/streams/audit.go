@@ -8,6 +8,7 @@ import (
 
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/fairlead/fairlead/agent/broker/wire"
 	"github.com/fairlead/fairlead/config"
 )
 
@@ -44,7 +45,7 @@ func (s *Streams) AuditBucket(ctx context.Context, c config.Coordination) []stri
 // the streams that it could read.
 func (s *Streams) audit(ctx context.Context, queue string, plans []plan) (problems []string, found []jetstream.StreamConfig) {
 	for _, p := range plans {
-		stream, err := s.wire.Stream(ctx, p.name)
+		stream, err := wire.Roughly(s.wire.Stream(ctx, p.name))
 		if err != nil {
 			continue // the code that uses the stream reports that it is unreachable
 		}
@@ -64,7 +65,7 @@ func (s *Streams) audit(ctx context.Context, queue string, plans []plan) (proble
 		problem := fmt.Sprintf("stream %s has %s, which makes JetStream drop accepted data", p.name, lossy)
 		if s.Fixed {
 			problems = append(problems, problem+": "+repairAdvice(have))
-		} else if _, err := withConsumerLimitFallback(s.wire.UpdateStream)(ctx, safe); err != nil {
+		} else if _, err := s.updaterOf(stream.CachedInfo())(ctx, safe); err != nil {
 			problems = append(problems, fmt.Sprintf("%s, and the stream cannot be changed: %v", problem, err))
 		} else {
 			s.log.Warn("took back a stream setting that drops accepted data; use the queue's ttl and limits instead", "stream", p.name, "setting", lossy)

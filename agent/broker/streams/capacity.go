@@ -51,7 +51,7 @@ func (s *Streams) predictSetupProblems(ctx context.Context, plans []plan) (probl
 // plannedChange returns the change that setup would make to bring a stream to its planned configuration. The second
 // result is true if a change is needed, because the stream is missing or differs from the plan.
 func (s *Streams) plannedChange(ctx context.Context, p plan) (c change, needed bool) {
-	stream, err := s.wire.Stream(ctx, p.name)
+	stream, err := wire.Roughly(s.wire.Stream(ctx, p.name))
 	if err != nil { // checkStream reports any other error
 		return change{want: p.newConfig()}, errors.Is(err, jetstream.ErrStreamNotFound)
 	}

@@ -209,7 +209,7 @@ func (s *Streams) checkStream(ctx context.Context, group rights.Group, p plan) (
 			rights.Call("STREAM.CREATE", group.Stream, "make stream "+group.Stream+", which does not exist (run fairlead setup as a NATS user that may create streams)"),
 		}), nil
 	}
-	if why := unavailableAdvice(stream, err); why != "" {
+	if why := unavailableAdvice(err); why != "" {
 		return []string{fmt.Sprintf("%s: stream %s is unavailable: %s", group.Owner, group.Stream, why)}, nil
 	}
 	if err != nil {
@@ -228,14 +228,12 @@ func (s *Streams) checkStream(ctx context.Context, group rights.Group, p plan) (
 
 // unavailableAdvice returns advice for the operator if the result of a stream info request shows that the stream is
 // unavailable. That is the case if the request timed out, or if the stream has no leader. Otherwise it returns "".
-func unavailableAdvice(stream jetstream.Stream, err error) string {
+func unavailableAdvice(err error) string {
 	const advice = "check that the stream's servers are running and have a leader"
 	switch {
 	case errors.Is(err, context.DeadlineExceeded): // a leaf node's hub denies a request without replying
 		return "NATS did not answer in time; " + advice + ". Also check that this NATS user has permission to inspect the stream ($JS.API.STREAM.INFO)"
-	case refusedWith(err, codeNotAvailable, codeStreamOffline):
-		return advice
-	case err == nil && stream.CachedInfo().Cluster != nil && stream.CachedInfo().Cluster.Leader == "":
+	case refusedWith(err, codeNotAvailable, codeStreamOffline), errors.Is(err, wire.ErrLeaderless):
 		return advice
 	}
 	return ""

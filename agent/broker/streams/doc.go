@@ -31,6 +31,8 @@
 //     names the queue, [Streams.RecreateAll] is set, or the queue is stored in memory.
 //   - Creating a stream keeps any messages that its server has on disk but failed to load. See [wire.Wire.FindOrMake].
 //   - No change of a definition drops accepted jobs.
+//   - Only the answer of a stream's leader changes a stream, or shows that a journal has no unfinished jobs. A replica
+//     may have lost its disk.
 //   - A new event subscription starts with the next event. A changed subscription continues with the first event that
 //     it has not copied.
 //   - [Streams.Check] creates, changes and stores nothing.

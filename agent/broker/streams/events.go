@@ -10,6 +10,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/fairlead/fairlead/agent/broker/rights"
+	"github.com/fairlead/fairlead/agent/broker/wire"
 	"github.com/fairlead/fairlead/config"
 )
 
@@ -78,7 +79,7 @@ func (s *Streams) EnsureEvents(ctx context.Context) error {
 	if !s.Fixed {
 		return s.ensureOnDemand(ctx, s.eventPlan())
 	}
-	_, err := s.wire.Stream(ctx, s.names.EventStream())
+	_, err := wire.Roughly(s.wire.Stream(ctx, s.names.EventStream()))
 	if errors.Is(err, jetstream.ErrStreamNotFound) {
 		return ErrNoEventStream
 	}

@@ -6,6 +6,8 @@ import (
 	"strconv"
 
 	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/fairlead/fairlead/agent/broker/wire"
 )
 
 const (
@@ -31,7 +33,7 @@ func (g Groups) needsEnabling() bool { return g.Help && !g.Allowed }
 
 // Groups reads the configuration of a queue's job stream, and reports whether the stream can use group commit.
 func (s *Streams) Groups(ctx context.Context, queue string) (Groups, error) {
-	stream, err := s.wire.Stream(ctx, s.names.Stream(queue))
+	stream, err := wire.Roughly(s.wire.Stream(ctx, s.names.Stream(queue)))
 	if err != nil {
 		return Groups{}, err
 	}
@@ -48,7 +50,7 @@ func groupsOf(c jetstream.StreamConfig) Groups {
 // the stream's desired configuration, so a stream without it is never reported as differing from the queue's
 // definition.
 func (s *Streams) AllowGroups(ctx context.Context, queue string) error {
-	stream, err := s.wire.Stream(ctx, s.names.Stream(queue))
+	stream, err := wire.Roughly(s.wire.Stream(ctx, s.names.Stream(queue)))
 	if err != nil {
 		return err
 	}
@@ -60,6 +62,6 @@ func (s *Streams) AllowGroups(ctx context.Context, queue string) error {
 		return fmt.Errorf("stream %s does not allow atomic batches: run fairlead setup", c.Name)
 	}
 	c.AllowAtomicPublish = true
-	_, err = withConsumerLimitFallback(s.wire.UpdateStream)(ctx, c)
+	_, err = s.updaterOf(stream.CachedInfo())(ctx, c)
 	return err
 }

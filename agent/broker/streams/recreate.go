@@ -46,7 +46,7 @@ func (s *Streams) checkSafeToCreate(ctx context.Context, q config.Queue) (origin
 	if !hasUnfinished(state, origin) {
 		return origin, nil
 	}
-	if _, err := s.wire.Stream(ctx, s.names.Stream(q.Name)); err == nil {
+	if _, err := wire.Roughly(s.wire.Stream(ctx, s.names.Stream(q.Name))); err == nil {
 		return origin, nil // another agent has just created the stream, and the jobs are new
 	}
 	return 0, fmt.Errorf("NATS cannot find the stream. The queue had unfinished jobs, so Fairlead does not create an empty replacement. "+

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"reflect"
 	"slices"
+	"time"
 
 	"github.com/nats-io/nats.go/jetstream"
 
@@ -28,11 +29,12 @@ const (
 )
 
 // mustPostpone reports whether the stream must keep its old size for now, because it is too full for the wanted one.
+// If a replica has supplied the info, the stream may be too full whatever the info says.
 func (p plan) mustPostpone(have *jetstream.StreamInfo, wanted int64) bool {
 	old := have.Config.MaxBytes
 	lowered := wanted > 0 && (old <= 0 || wanted < old)
 	appliesAtOnce := p.shrink == shrinkByRefusing || p.shrink == shrinkByDropping && hasChosenSize(have.Config)
-	return lowered && !appliesAtOnce && wanted < 2*int64(have.State.Bytes)
+	return lowered && !appliesAtOnce && (wire.FromReplica(have.Cluster) || wanted < 2*int64(have.State.Bytes))
 }
 
 // hasChosenSize reports whether the stream has a size other than the default that its account requires.
@@ -64,8 +66,8 @@ func setMetadata(c *jetstream.StreamConfig, key, value string) {
 }
 
 // update gives an existing stream the wanted configuration. If the stream is too full for the wanted size, or NATS
-// cannot reserve it, the stream keeps its old size and gets the other settings. If NATS refuses those too, the stream
-// stays as it is. Both are warnings, and not errors.
+// cannot reserve it, the stream keeps its old size and gets the other settings. If NATS refuses those too, or if the
+// stream has no leader, it stays as it is. All these are warnings, and not errors.
 //
 // The exception is a refused subscription. Agents would take it for set up, and accept events that the queue never gets.
 func (s *Streams) update(ctx context.Context, p plan, have *jetstream.StreamInfo, want jetstream.StreamConfig) error {
@@ -83,7 +85,7 @@ func (s *Streams) update(ctx context.Context, p plan, have *jetstream.StreamInfo
 		refusal = err
 		now, err = s.keepOldSize(ctx, p, have, want)
 	}
-	if isLastingRefusal(err) && !addsSubscription(&have.Config, &want) {
+	if (isLastingRefusal(err) || errors.Is(err, wire.ErrLeaderless)) && !addsSubscription(&have.Config, &want) {
 		s.noteRefusedUpdate(ctx, p, err)
 		return nil
 	}
@@ -111,12 +113,45 @@ func (s *Streams) writeIfChanged(ctx context.Context, p plan, have *jetstream.St
 
 // write updates a stream, and returns its resulting info.
 func (s *Streams) write(ctx context.Context, p plan, have *jetstream.StreamInfo, want jetstream.StreamConfig) (*jetstream.StreamInfo, error) {
-	stream, err := s.writeWithSize(ctx, p, want, have, withConsumerLimitFallback(s.wire.UpdateStream))
+	stream, err := s.writeWithSize(ctx, p, want, have, s.updaterOf(have))
 	if err != nil {
 		return nil, err
 	}
 	s.log.Info("updated a stream to match its definition", "stream", p.name)
 	return stream.CachedInfo(), nil
+}
+
+// updaterOf returns the function that updates the stream that have describes. An update replaces the whole
+// configuration, and a replica's copy of it can have an old size. So if a replica has supplied the info, the function
+// changes nothing and returns [wire.ErrLeaderless].
+func (s *Streams) updaterOf(have *jetstream.StreamInfo) writeStream {
+	if wire.FromReplica(have.Cluster) {
+		return func(context.Context, jetstream.StreamConfig) (jetstream.Stream, error) {
+			return nil, wire.ErrLeaderless
+		}
+	}
+	return withConsumerLimitFallback(s.wire.UpdateStream)
+}
+
+// awaitLeader returns the info on which to base an update of a stream. If a replica has supplied have, and the stream
+// needs a change, it gives the stream's servers a short time to elect a leader. It returns have if they elect none.
+func (s *Streams) awaitLeader(ctx context.Context, p plan, have *jetstream.StreamInfo) *jetstream.StreamInfo {
+	const pause = 100 * time.Millisecond
+	if _, differs := p.desiredConfig(have.Config); !differs || !wire.FromReplica(have.Cluster) {
+		return have
+	}
+	ctx, cancel := context.WithTimeout(ctx, wire.AnswerWait)
+	defer cancel()
+	for {
+		select {
+		case <-ctx.Done():
+			return have
+		case <-time.After(pause):
+		}
+		if stream, err := s.wire.Stream(ctx, p.name); err == nil {
+			return stream.CachedInfo()
+		}
+	}
 }
 
 // RetrySizes tries again to give streams their configured sizes, and any other settings that NATS has refused. It

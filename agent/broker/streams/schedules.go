@@ -11,6 +11,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/fairlead/fairlead/agent/broker/rights"
+	"github.com/fairlead/fairlead/agent/broker/wire"
 	"github.com/fairlead/fairlead/config"
 )
 
@@ -35,7 +36,7 @@ func (s *Streams) EnsureSchedules(ctx context.Context, q config.Queue) error {
 	if !s.Fixed {
 		return s.ensureOnDemand(ctx, s.schedulePlan(q))
 	}
-	_, err := s.wire.Stream(ctx, s.names.ScheduleStream(q.Name))
+	_, err := wire.Roughly(s.wire.Stream(ctx, s.names.ScheduleStream(q.Name)))
 	if errors.Is(err, jetstream.ErrStreamNotFound) {
 		return fmt.Errorf("%w: set limits.max_schedules_per_key on queue %s, and run fairlead setup", ErrNoScheduleStream, q.Name)
 	}
@@ -95,7 +96,7 @@ func (a allowance) limitsStreams() bool {
 func (s *Streams) ensureOptionalSchedules(ctx context.Context, q config.Queue, create bool) error {
 	name := s.names.ScheduleStream(q.Name)
 	done := s.wire.Optional(rights.Publish, "$JS.API.STREAM.INFO."+name)
-	_, err := s.wire.Stream(ctx, name)
+	_, err := wire.Roughly(s.wire.Stream(ctx, name))
 	done()
 	if missing := errors.Is(err, jetstream.ErrStreamNotFound); errors.Is(err, nats.ErrPermissionViolation) || missing && !create {
 		return nil

@@ -13,6 +13,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/fairlead/fairlead/agent/broker/rights"
+	"github.com/fairlead/fairlead/agent/broker/wire"
 )
 
 // dropNoticeTime is how long the status says that a lowered size has dropped messages.
@@ -139,6 +140,8 @@ func (s *Streams) noteSize(ctx context.Context, p plan, info *jetstream.StreamIn
 			note.text += ", and then run fairlead setup"
 		}
 		note.unused = s.unusedFor(ctx, p.name, sizeRefused)
+	case p.mustPostpone(info, want.MaxBytes) && wire.FromReplica(info.Cluster):
+		note.problem, note.text = sizePostponed, keeps+", because it has no leader that could say how much it holds"
 	case p.mustPostpone(info, want.MaxBytes):
 		note.problem = sizePostponed
 		note.text = fmt.Sprintf("%s, because it holds %s. The new size can apply once the contents take at most half of it: raise the setting, or %s",

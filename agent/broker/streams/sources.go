@@ -170,7 +170,7 @@ func (s *Streams) checkSources(ctx context.Context, q config.Queue) []string {
 	defer cancel()
 	var problems []string
 	for _, source := range q.Sources {
-		stream, err := s.wire.Stream(ctx, source.Stream)
+		stream, err := wire.Roughly(s.wire.Stream(ctx, source.Stream))
 		if errors.Is(err, jetstream.ErrStreamNotFound) {
 			problems = append(problems, fmt.Sprintf("queue %s: source stream %s does not exist: create it, or correct the name", q.Name, source.Stream))
 			continue

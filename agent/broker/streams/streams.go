@@ -91,14 +91,14 @@ func (s *Streams) ensureOf(ctx context.Context, q config.Queue, p plan) error {
 // verifyExisting returns an error if a queue's job stream or journal is missing. It also records whether the job stream
 // matches the definition. It changes nothing in NATS.
 func (s *Streams) verifyExisting(ctx context.Context, q config.Queue) error {
-	stream, err := s.wire.Stream(ctx, s.names.Stream(q.Name))
+	stream, err := wire.Roughly(s.wire.Stream(ctx, s.names.Stream(q.Name)))
 	if err == nil {
 		why := ""
 		if _, different := s.queuePlan(q).desiredConfig(stream.CachedInfo().Config); different {
 			why = "the queue's limits or storage settings have changed since the last setup: run fairlead setup again"
 		}
 		s.recordMismatch(q.Name, why)
-		_, err = s.wire.Stream(ctx, s.names.Journal(q.Name))
+		_, err = wire.Roughly(s.wire.Stream(ctx, s.names.Journal(q.Name)))
 	}
 	if errors.Is(err, jetstream.ErrStreamNotFound) {
 		return fmt.Errorf("queue %s is not set up: run fairlead setup as a NATS user that may create streams", q.Name)
@@ -176,7 +176,7 @@ var ErrNotChanged = errors.New("cannot be changed to match the configuration")
 
 // findOrCreate returns the stream of plan p. It creates a missing stream, unless p.beforeCreate returns an error.
 func (s *Streams) findOrCreate(ctx context.Context, p plan) (jetstream.Stream, error) {
-	stream, err := s.wire.Stream(ctx, p.name)
+	stream, err := wire.Roughly(s.wire.Stream(ctx, p.name))
 	if !errors.Is(err, jetstream.ErrStreamNotFound) {
 		return stream, wire.Making(err)
 	}
@@ -204,7 +204,7 @@ func (s *Streams) ensure(ctx context.Context, p plan) error {
 	if err != nil {
 		return fmt.Errorf("stream %s cannot be set up: %w", p.name, err)
 	}
-	have := stream.CachedInfo()
+	have := s.awaitLeader(ctx, p, stream.CachedInfo())
 	if have.Config.Retention != jetstream.LimitsPolicy {
 		return fmt.Errorf("stream %s exists with %s retention and was not created by Fairlead: rename the queue or remove the stream", p.name, have.Config.Retention)
 	}

@@ -192,7 +192,7 @@ func (s *Streams) newestCopied(ctx context.Context, queue string, have *jetstrea
 // SubscriptionStart returns the sequence of the event at which a queue's subscription starts. It returns 0 if the
 // queue's job stream is not subscribed to the patterns of q.
 func (s *Streams) SubscriptionStart(ctx context.Context, q *config.Queue) (uint64, error) {
-	stream, err := s.wire.Stream(ctx, s.names.Stream(q.Name))
+	stream, err := wire.Roughly(s.wire.Stream(ctx, s.names.Stream(q.Name)))
 	if err != nil {
 		return 0, err
 	}
@@ -232,7 +232,7 @@ func (s *Streams) KeepSubscribed(ctx context.Context, q config.Queue) (string, e
 		return "", nil
 	}
 	for repaired := s.Fixed; ; repaired = true {
-		stream, err := s.wire.Stream(ctx, s.names.Stream(q.Name))
+		stream, err := wire.Roughly(s.wire.Stream(ctx, s.names.Stream(q.Name)))
 		if err != nil {
 			return "", err
 		}

@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/fairlead/fairlead/agent/broker/rights"
+	"github.com/fairlead/fairlead/agent/broker/wire"
 	"github.com/fairlead/fairlead/config"
 )
 
@@ -97,7 +98,7 @@ func (s *Streams) startSurvey(ctx context.Context, queues []config.Queue, others
 func (v *Survey) read(ctx context.Context, name string) {
 	r := v.results[name]
 	defer close(r.done)
-	stream, err := v.s.wire.Stream(ctx, name)
+	stream, err := wire.Roughly(v.s.wire.Stream(ctx, name))
 	if err == nil {
 		r.info = stream.CachedInfo()
 	}

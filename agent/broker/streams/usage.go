@@ -8,6 +8,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/broker/rights"
+	"github.com/fairlead/fairlead/agent/broker/wire"
 	"github.com/fairlead/fairlead/config"
 )
 
@@ -25,7 +26,7 @@ func (s *Streams) Usage(ctx context.Context, q config.Queue) []api.StreamUsage {
 	for i, p := range plans {
 		reads.Go(func() {
 			defer s.wire.Optional(rights.Publish, "$JS.API.STREAM.INFO."+p.name)()
-			if stream, err := s.wire.Stream(ctx, p.name); err == nil {
+			if stream, err := wire.Roughly(s.wire.Stream(ctx, p.name)); err == nil {
 				info := stream.CachedInfo()
 				list[i] = api.StreamUsage{Name: p.name, Setting: p.size.setting, Bytes: info.State.Bytes, MaxBytes: uint64(max(info.Config.MaxBytes, 0))}
 			}

@@ -54,20 +54,30 @@ const permissionProbeTries = 2
 const openRetryPause = 50 * time.Millisecond
 
 // Stream returns a handle for the named stream. It returns [jetstream.ErrStreamNotFound] if the stream does not exist,
-// or if its creation is unfinished.
+// or if its creation is unfinished. If a replica has supplied the handle's info, it returns the handle together with
+// [ErrLeaderless].
 func (w *Wire) Stream(ctx context.Context, name string) (jetstream.Stream, error) {
 	stream, err := w.lookUpStream(ctx, name)
-	if err == nil && stream.CachedInfo().Config.Metadata[closedKey] != "" {
+	switch {
+	case err != nil:
+		return nil, err
+	case stream.CachedInfo().Config.Metadata[closedKey] != "":
 		return nil, jetstream.ErrStreamNotFound
+	case FromReplica(stream.CachedInfo().Cluster):
+		return stream, ErrLeaderless
 	}
-	return stream, err
+	return stream, nil
 }
 
 // lookUpStream returns a handle for the named stream, even if the stream's creation is unfinished.
 func (w *Wire) lookUpStream(ctx context.Context, name string) (jetstream.Stream, error) {
-	return w.streamCall(ctx, "$JS.API.STREAM.INFO."+name, func(ctx context.Context) (jetstream.Stream, error) {
+	stream, err := w.streamCall(ctx, "$JS.API.STREAM.INFO."+name, func(ctx context.Context) (jetstream.Stream, error) {
 		return w.JS.Stream(ctx, name)
 	})
+	if err != nil {
+		return nil, err
+	}
+	return w.withInfoOfLeader(ctx, stream), nil
 }
 
 // FindOrMake returns the stream that cfg names, and creates it if it does not exist. Many agents can call it at once.

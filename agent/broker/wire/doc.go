@@ -24,8 +24,9 @@
 //     effect only if the server says so.
 //   - At most 192 deletes and 4,096 writes are in flight. Further ones wait.
 //   - [Wire.Read] and [Wire.Subjects] ask the stream's leader, so they do not show deleted messages. Only across a
-//     leaf node's link can Read return a message that was just deleted. If a replica supplies the stream info, it is
-//     returned together with [ErrLeaderless].
+//     leaf node's link can Read return a message that was just deleted.
+//   - If a replica supplies a stream's info, [Wire.Stream], [Wire.Info] and [Wire.Subjects] return it together with
+//     [ErrLeaderless]. A caller that only shows the info accepts it with [Roughly].
 //
 // # Non-guarantees
 //

@@ -4,10 +4,11 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"maps"
 	"time"
+
+	"github.com/nats-io/nats.go/jetstream"
 )
 
 // listTimeout is the default timeout for one page of a stream's subjects.
@@ -132,18 +133,46 @@ func (w *Wire) Info(ctx context.Context, stream, filter string, offset int) (*St
 	return w.infoPage(ctx, listTimeout, stream, filter, offset)
 }
 
+// infoReply is a stream's info with the whole cluster section, which tells who has answered.
+type infoReply struct {
+	StreamInfo
+	Origin *jetstream.ClusterInfo `json:"cluster"`
+}
+
+// infoRequest is the body of a STREAM.INFO request for one page of subjects.
+type infoRequest struct {
+	Filter string `json:"subjects_filter"`
+	Offset int    `json:"offset"`
+}
+
 // infoPage is like [Wire.Info], but takes a timeout. It also caches whether the stream is in this agent's cluster. It
 // reports a stream whose creation is unfinished as missing.
 func (w *Wire) infoPage(ctx context.Context, timeout time.Duration, stream, filter string, offset int) (*StreamInfo, error) {
-	var info StreamInfo
-	if err := w.requestInfo(ctx, timeout, stream, filter, offset, &info); err != nil {
+	var reply, ofLeader infoReply
+	request := infoRequest{filter, offset}
+	if err := w.requestInfo(ctx, timeout, stream, request, &reply); err != nil {
 		return nil, err
 	}
+	if fromFollower(reply.Origin) && w.askLeader(ctx, stream, request, &ofLeader) {
+		reply = ofLeader
+	}
+	info := reply.info()
 	if info.Config.Metadata[closedKey] != "" {
 		return nil, fmt.Errorf("%w (%s)", ErrStreamMissing, stream)
 	}
-	w.cacheLocation(stream, &info)
-	return &info, info.checkHasLeader(stream)
+	w.cacheLocation(stream, info)
+	return info, reply.checkFromLeader(stream)
+}
+
+// info returns the part of the reply that callers get.
+func (r *infoReply) info() *StreamInfo {
+	if r.Origin != nil {
+		r.Cluster = &struct {
+			Name   string `json:"name"`
+			Leader string `json:"leader"`
+		}{r.Origin.Name, r.Origin.Leader}
+	}
+	return &r.StreamInfo
 }
 
 // VisitPage calls the visit function for each subject on one page of a stream's list of subjects, without holding the
@@ -151,16 +180,16 @@ func (w *Wire) infoPage(ctx context.Context, timeout time.Duration, stream, filt
 // might have seen only part of the page.
 func (w *Wire) VisitPage(ctx context.Context, stream, filter string, offset int, visit func(subject string)) (limit, total int, err error) {
 	var page struct {
-		StreamInfo
+		infoReply
 		State struct {
 			Subjects keyVisitor `json:"subjects"`
 		} `json:"state"`
 	}
 	page.State.Subjects = visit
-	if err := w.requestInfo(ctx, listTimeout, stream, filter, offset, &page); err != nil {
+	if err := w.requestInfo(ctx, listTimeout, stream, infoRequest{filter, offset}, &page); err != nil {
 		return 0, 0, err
 	}
-	return page.Limit, page.Total, page.checkHasLeader(stream)
+	return page.Limit, page.Total, page.checkFromLeader(stream)
 }
 
 // keyVisitor is a callback that can be used as the target of JSON decoding. When a JSON object of numbers is decoded
@@ -182,36 +211,17 @@ func (v *keyVisitor) UnmarshalJSON(data []byte) error {
 }
 
 // requestInfo sends a STREAM.INFO request for one page of subjects, and decodes the reply into answer.
-func (w *Wire) requestInfo(ctx context.Context, timeout time.Duration, stream, filter string, offset int, answer any) error {
-	err := w.API(ctx, timeout, "STREAM.INFO."+stream, struct {
-		Filter string `json:"subjects_filter"`
-		Offset int    `json:"offset"`
-	}{filter, offset}, answer)
-	if err != nil {
+func (w *Wire) requestInfo(ctx context.Context, timeout time.Duration, stream string, request infoRequest, answer any) error {
+	if err := w.API(ctx, timeout, "STREAM.INFO."+stream, request, answer); err != nil {
 		return fmt.Errorf("the subjects of stream %s cannot be listed: %w", stream, err)
 	}
 	return nil
 }
 
-// checkHasLeader returns an error that wraps [ErrLeaderless] if the info came from a replica of a stream without a
-// leader.
-func (i *StreamInfo) checkHasLeader(stream string) error {
-	if i.Cluster != nil && i.Cluster.Leader == "" {
+// checkFromLeader returns an error that wraps [ErrLeaderless] if the info came from a replica.
+func (r *infoReply) checkFromLeader(stream string) error {
+	if FromReplica(r.Origin) {
 		return fmt.Errorf("the subjects of stream %s cannot be listed: %w", stream, ErrLeaderless)
 	}
 	return nil
-}
-
-// ErrLeaderless means that a stream has no leader and a replica supplied its info, so confirmed messages may be missing
-// from the counts. The info received so far is returned with the error. It wraps [ErrUnavailable].
-var ErrLeaderless = Explain(ErrUnavailable, "the stream's NATS servers have not elected a leader")
-
-// Roughly wraps a call that reads a stream's info, and accepts a possibly stale result from a stream that has no
-// leader. It returns its arguments unchanged, except that [ErrLeaderless] becomes nil. Use it only for figures on which
-// no decision depends.
-func Roughly[T any](result T, err error) (T, error) {
-	if errors.Is(err, ErrLeaderless) {
-		err = nil
-	}
-	return result, err
 }

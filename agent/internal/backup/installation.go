@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/fairlead/fairlead/agent/broker/names"
 	"github.com/fairlead/fairlead/agent/broker/rights"
@@ -128,19 +129,13 @@ type streamInfo struct {
 		FirstSeq uint64 `json:"first_seq"`
 		LastSeq  uint64 `json:"last_seq"`
 	} `json:"state"`
-	Cluster *struct {
-		Leader   string `json:"leader"`
-		Replicas []struct {
-			Current bool   `json:"current"`
-			Lag     uint64 `json:"lag"`
-		} `json:"replicas"`
-	} `json:"cluster"`
+	Cluster *jetstream.ClusterInfo `json:"cluster"`
 }
 
-// describe fetches the information about a stream, without retrying. It returns wire.ErrLeaderless if a replicated
-// stream has no leader.
+// describe fetches the information about a stream, without retrying. It returns wire.ErrLeaderless if a replica has
+// answered in place of the stream's leader.
 func (in *Installation) describe(ctx context.Context, name string) (d streamInfo, err error) {
-	if err = in.wire.API(ctx, requestTimeout, "STREAM.INFO."+name, struct{}{}, &d); err == nil && d.Cluster != nil && d.Cluster.Leader == "" {
+	if err = in.wire.API(ctx, requestTimeout, "STREAM.INFO."+name, struct{}{}, &d); err == nil && wire.FromReplica(d.Cluster) {
 		err = wire.ErrLeaderless
 	}
 	return d, err

@@ -138,7 +138,7 @@ func (svc *Service) eraseQueued(ctx context.Context, done *api.Erased) (until ui
 // result. The queue's leader then overwrites the stored jobs to destroy their data, unless there are more than
 // maxOverwritesPerErase. eraseDelayed returns how many jobs are still to be overwritten.
 func (svc *Service) eraseDelayed(ctx context.Context, def config.Queue, done *api.Erased) (overwriting uint64, err error) {
-	stored, err := wire.Roughly(svc.node.Client.Delays.CountOf(ctx, def.Name, done.Key))
+	stored, err := svc.node.Client.Delays.CountOf(ctx, def.Name, done.Key)
 	if err != nil {
 		return 0, err
 	}
@@ -167,7 +167,10 @@ func (svc *Service) eraseDelayed(ctx context.Context, def config.Queue, done *ap
 // error if the number stops falling, since jobs that are published in the meantime are not erased.
 func (svc *Service) awaitOverwrites(ctx context.Context, name, key string, stored uint64) error {
 	for lastProgress := time.Now(); stored > 0 && time.Since(lastProgress) < overwriteStallTimeout; {
-		left, err := wire.Roughly(svc.node.Client.Delays.CountOf(ctx, name, key))
+		left, err := svc.node.Client.Delays.CountOf(ctx, name, key)
+		if errors.Is(err, wire.ErrLeaderless) {
+			left, err = stored, nil // a replica's count shows no progress
+		}
 		if err != nil || left == 0 {
 			return err
 		}
@@ -190,7 +193,7 @@ func (svc *Service) eraseSteps(ctx context.Context, def config.Queue, done *api.
 // eraseDead deletes the dead letters of the tenant that the result (done) names, and adds their count to that result.
 // It also overwrites them in storage, unless there are too many or NATS does not permit it.
 func (svc *Service) eraseDead(ctx context.Context, def config.Queue, done *api.Erased) error {
-	stored, err := wire.Roughly(svc.node.Client.Dead.CountOf(ctx, def.Name, done.Key))
+	stored, err := svc.node.Client.Dead.CountOf(ctx, def.Name, done.Key)
 	if err == nil && stored > 0 && stored <= maxOverwritesPerErase {
 		done.Dead, err = svc.node.Client.Dead.OverwriteOf(ctx, def.Name, done.Key)
 	}
