@@ -29,7 +29,7 @@ type Action struct {
 	Record   Record // Write: the record to store
 	Expected uint64 // Write: the expected revision; 0 if no record may exist
 	Fence    uint64 // Begin, End: the fencing token of the lease
-	Reason   Reason // End: why the lease ended
+	Reason   Reason // End: why the lease ended. HandOver: HandedOver or Offered
 }
 
 // Reason says why a candidate stopped holding the lease. Its value appears in logs.
@@ -40,5 +40,6 @@ const (
 	Replaced   Reason = "replaced"    // another holder's claim or release was seen
 	Vanished   Reason = "vanished"    // the record was deleted, or the bucket is gone
 	HandedOver Reason = "handed over" // given to a higher-priority candidate between two jobs
+	Offered    Reason = "offered"     // given to any other candidate, after [Machine.Offer]
 	Released   Reason = "released"    // this candidate no longer wants the lease
 )

@@ -45,6 +45,9 @@
 // for half a TTL hands the lease over between two jobs, by naming that candidate as the successor in the record. If the
 // successor does not claim the lease, the holder waits twice as long before the next handover.
 //
+// A holder whose work keeps failing can hand the lease to a peer of any priority, with [Machine.Offer]. It claims the
+// lease again if nobody else has within about 200 ms.
+//
 // # Guarantees
 //
 //   - Epochs never overlap, even if messages are lost, late or repeated, as long as the monotonic clocks differ in speed

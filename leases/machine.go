@@ -26,6 +26,9 @@ func (c Config) renewInterval() time.Duration { return c.TTL / 5 }
 // requestTimeout returns how long the machine waits for the response to a read or write.
 func (c Config) requestTimeout() time.Duration { return c.TTL / 12 }
 
+// claimDelay returns how long a standby leaves a free lease to a better candidate.
+func (c Config) claimDelay() time.Duration { return min(c.TTL/20, 100*time.Millisecond) }
+
 // ErrGone means that the coordination bucket does not exist. No lease can be held until the bucket is created again.
 var ErrGone = errors.New("leases: the bucket is gone")
 
@@ -63,6 +66,7 @@ type Machine struct {
 	pollAt    time.Time // when a standby next polls, in case its watch has stalled
 	successor string    // the candidate to name in the pending release
 	declined  int       // consecutive handovers that the successor did not claim
+	offers    offers
 
 	actions  []Action
 	deadline time.Time
@@ -91,6 +95,7 @@ type leaseEpoch struct {
 	until    time.Time
 	renewAt  time.Time
 	began    time.Time
+	offered  bool // see Machine.Offer
 	yielding bool
 	idle     bool
 }
@@ -247,7 +252,7 @@ func (m *Machine) backOff(now time.Time) {
 
 // claimAt returns the earliest time at which this standby may claim the lease. The time is never before the previous
 // holder's lease has expired. It is slightly later if another candidate is the named successor or has a higher
-// priority.
+// priority. A candidate that has offered the lease claims it last.
 func (m *Machine) claimAt() time.Time {
 	v := &m.view
 	at := v.since
@@ -256,8 +261,10 @@ func (m *Machine) claimAt() time.Time {
 	}
 	switch {
 	case v.Successor == m.cfg.ID:
+	case m.offers.open:
+		at = at.Add(2*m.cfg.claimDelay() + v.claimJitter)
 	case v.Successor != "" || m.isOutranked():
-		at = at.Add(min(m.cfg.TTL/20, 100*time.Millisecond) + v.claimJitter)
+		at = at.Add(m.cfg.claimDelay() + v.claimJitter)
 	case len(m.peers) > 0:
 		at = at.Add(v.claimJitter)
 	}

@@ -41,38 +41,42 @@ func (m *Machine) isOutranked() bool {
 	return false
 }
 
-// advanceHandover starts, cancels or completes the handover of the lease to a higher-priority peer. The handover
+// advanceHandover starts, cancels or completes the handover of the lease to a peer. The handover
 // completes only after the owner has called Idle.
 func (m *Machine) advanceHandover(now time.Time) {
-	t, higher := &m.current, m.pickSuccessor(now)
+	t, successor := &m.current, m.pickSuccessor(now)
+	reason := HandedOver
+	if t.offered {
+		reason = Offered
+	}
 	switch {
-	case higher == "" && t.yielding:
-		t.yielding, t.idle = false, false
+	case successor == "" && t.yielding:
+		t.offered, t.yielding, t.idle = false, false, false
 		m.actions = append(m.actions, Action{Kind: Keep})
-	case higher != "" && !t.yielding:
+	case successor != "" && !t.yielding:
 		t.yielding = true
-		m.actions = append(m.actions, Action{Kind: HandOver})
-	case higher != "" && t.idle:
-		m.successor, m.declined = higher, min(m.declined+1, maxDeclined)
-		m.endEpoch(HandedOver)
+		m.actions = append(m.actions, Action{Kind: HandOver, Reason: reason})
+	case successor != "" && t.idle:
+		m.successor, m.offers.open = successor, t.offered
+		if !t.offered {
+			m.declined = min(m.declined+1, maxDeclined)
+		}
+		m.endEpoch(reason)
 	}
 }
 
 // pickSuccessor returns the ID of the peer that should take over the lease, or "" if there is none. A peer qualifies if
 // it has had a higher priority than this candidate for half a TTL of the current epoch, or for longer after unclaimed
-// handovers. The highest priority wins, and then the lowest ID. It schedules a Tick for when the next peer will
-// qualify.
+// handovers. Every peer qualifies while the lease is offered. The highest priority wins, and then the lowest ID. It
+// schedules a Tick for when the next peer will qualify.
 func (m *Machine) pickSuccessor(now time.Time) string {
 	var best Peer
 	for _, p := range m.peers {
-		if p.Priority <= m.priority {
-			continue
-		}
 		since := p.since
 		if m.current.began.After(since) {
 			since = m.current.began
 		}
-		if !m.due(now, since.Add(m.cfg.TTL/2<<m.declined)) {
+		if !m.current.offered && (p.Priority <= m.priority || !m.due(now, since.Add(m.cfg.TTL/2<<m.declined))) {
 			continue
 		}
 		if best.ID == "" || p.Priority > best.Priority || p.Priority == best.Priority && p.ID < best.ID {

@@ -111,6 +111,9 @@ func (w *simulation) injectFaults() {
 			w.kill(a, int64(w.rnd.IntN(20_000))*1e6)
 		case w.roll(w.faults.demand):
 			a.want(!a.wanted)
+		case w.roll(w.faults.demand):
+			w.logf("%s offers the lease", a.id)
+			w.deliverEvent(a, 0, func(now time.Time) { a.m.Offer(now) })
 		case w.roll(w.faults.silence):
 			a.silent = true
 			w.logf("%s's watch falls silent", a.id)

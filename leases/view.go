@@ -122,6 +122,9 @@ func (m *Machine) learn(now time.Time, s Seen) {
 	if !mine {
 		m.successor = ""
 	}
+	if fresh && s.held() {
+		m.offers.noteClaim(mine, now)
+	}
 	for _, p := range m.peers {
 		if p.ID == s.Holder && p.Priority > m.priority { // a higher-priority peer has claimed the lease
 			m.declined = 0

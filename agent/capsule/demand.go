@@ -10,8 +10,8 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// notifyOwner reports changes of the capsule's state through the callbacks Failing, FailsJobs, Demand, Want and Idle.
-// It schedules a callback only if its state has changed since the last report. The callbacks run later, without the
+// notifyOwner reports changes of the capsule's state through the callbacks Failing, FailsJobs, Demand, Offers, Want and
+// Idle. It schedules a callback only if its state has changed since the last report. The callbacks run later, without the
 // lock.
 func (c *Capsule) notifyOwner(now time.Time) {
 	demand, failing := c.hasDemand(now), c.failing.suspended(now)
@@ -27,6 +27,7 @@ func (c *Capsule) notifyOwner(now time.Time) {
 		c.reportedDemand = demand
 		c.callbacks.Post(func() { c.o.Demand(demand) })
 	}
+	c.reportOffers(now)
 	for _, s := range c.sources {
 		if want := s.defined && c.wantsLease(s, demand && !s.deprioritized, now); want != s.reportedWant {
 			s.reportedWant = want
@@ -124,6 +125,9 @@ func (c *Capsule) Released(name string, _ int, how queue.Result) {
 			if s.name == name {
 				s.trial.noteEnd(how)
 				s.active.noteEnd(how, now)
+				if how == queue.Ack {
+					s.offeredUntil = time.Time{}
+				}
 			}
 		}
 		if how == queue.Ack {

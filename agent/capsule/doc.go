@@ -22,6 +22,7 @@
 //     at a time. The capsule gives up the lease if other queues have used all credit for a second.
 //   - The worker that has finished such a queue's last job gets the next one, if it has room and pulls within a quarter of a
 //     second. A job's fence is higher than the previous one's if its worker is another, or if that job was lost.
+//   - After two failed attempts in a row, the capsule offers such a queue's lease to others before it takes the next job.
 //   - A worker process gets only its share of jobs that are suspected of causing crashes, and no other job while it
 //     runs one that must run alone. To free a worker for such a job, at most one session of the capsule is kept
 //     waiting.

@@ -80,6 +80,7 @@ func (c *Capsule) Failed(m *broker.Message, how queue.Result) {
 		c.streak.failures++
 		c.streak.last = now
 		c.reviewSlowdown(s, m)
+		c.offerLease(s, now)
 	})
 }
 
@@ -112,7 +113,7 @@ func (c *Capsule) failsJobs() bool {
 }
 
 // isSuspect reports whether the capsule should leave the queue's jobs to others, unless the leader's answer says
-// otherwise. A single active consumer never does, because nobody else could take them.
+// otherwise. A single active consumer never does, because nobody else could take them. It offers its lease instead.
 func (c *Capsule) isSuspect(s *source) bool {
 	return c.failsJobs() && s.slow.failures > 0 && s.slow.hasRival && !s.def.SingleActiveConsumer
 }

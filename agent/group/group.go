@@ -51,6 +51,8 @@ type Capsule struct {
 	// FailsJobs is true if the app's last attempts have all failed. Unlike Failing, it moves no consumer lease, because a
 	// capsule without the lease could never show that it has recovered.
 	FailsJobs bool `json:"fails_jobs,omitempty"`
+	// Offers lists the queues whose consumer lease the capsule leaves to others for now, because their jobs failed there.
+	Offers []string `json:"offers,omitempty"`
 }
 
 // Peer identifies a live agent together with one of its capsules, which are named lists of queues that its workers
@@ -198,6 +200,12 @@ func (g *Group) SetFailing(capsule string, failing bool) {
 // SetFailsJobs records whether the last attempts of the named capsule have all failed. The other agents are told at once.
 func (g *Group) SetFailsJobs(capsule string, fails bool) {
 	g.setCapsule(capsule, func(c *Capsule) { c.FailsJobs = fails })
+}
+
+// SetOffers records the queues whose consumer lease the named capsule leaves to others. The group takes ownership of the
+// slice. The other agents are told at once.
+func (g *Group) SetOffers(capsule string, queues []string) {
+	g.setCapsule(capsule, func(c *Capsule) { c.Offers = queues })
 }
 
 func (g *Group) setCapsule(name string, change func(*Capsule)) {

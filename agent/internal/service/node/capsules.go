@@ -62,6 +62,12 @@ func (n *Node) newCapsule(cc config.Capsule, memberOf func(queue string) *Member
 		FailsJobs: func(on bool) { n.Group.SetFailsJobs(name, on) },
 		Outcomes:  func(m *broker.Message) (*queue.Outcomes, error) { return n.askOutcomes(name, m) },
 		Want:      func(queue string, want bool) { n.Leases.Want(name, queue, want) },
+		Offers:    func(queues []string) { n.Group.SetOffers(name, queues) },
+		Offer: func(queue string) {
+			if candidate := n.Leases.Find(name, queue); candidate != nil {
+				candidate.Offer()
+			}
+		},
 		Idle: func(queue string) {
 			if candidate := n.Leases.Find(name, queue); candidate != nil {
 				candidate.Idle()

@@ -2,6 +2,7 @@ package candidacy
 
 import (
 	"sync"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 
@@ -31,6 +32,16 @@ func (c *Candidate) Status() leases.Status { return c.runner.Status() }
 // Idle is called when the candidate's capsule has no running job from the queue. If the exclusive right to consume the
 // queue is being handed over, the handover can then proceed.
 func (c *Candidate) Idle() { c.runner.Tell((*leases.Machine).Idle) }
+
+// Offer hands the lease to another candidate. The capsule has stopped taking the queue's jobs for that, and goes on if
+// there is nobody to hand over to.
+func (c *Candidate) Offer() {
+	c.runner.Tell(func(m *leases.Machine, now time.Time) {
+		if !m.Offer(now) {
+			c.capsule.SetHandOver(c.queue, false)
+		}
+	})
+}
 
 // retire detaches the candidate from its capsule, so that the capsule no longer holds the queue's consumer lease. Apps
 // can still report the results of the jobs that they are running.
@@ -63,10 +74,14 @@ func (c *Candidate) handle(a leases.Action) {
 		c.capsule.SetTenure(c.queue, nil)
 		c.revokeDeliveries(a)
 	case leases.HandOver:
-		c.log.Info("handing over to a candidate with a higher consumer priority, as soon as no job is running")
+		if a.Reason == leases.Offered {
+			c.log.Info("offering the queue to other capsules, because its last attempts have failed here")
+		} else {
+			c.log.Info("handing over to a candidate with a higher consumer priority, as soon as no job is running")
+		}
 		c.capsule.SetHandOver(c.queue, true)
 	case leases.Keep:
-		c.log.Info("the handover is cancelled: the candidate with a higher consumer priority has gone")
+		c.log.Info("the handover is cancelled: the candidate that was to take over has gone")
 		c.capsule.SetHandOver(c.queue, false)
 	}
 }
@@ -75,7 +90,7 @@ func (c *Candidate) handle(a leases.Action) {
 func (c *Candidate) revokeDeliveries(a leases.Action) {
 	revoked := c.revoke()
 	switch a.Reason {
-	case leases.Released, leases.HandedOver:
+	case leases.Released, leases.HandedOver, leases.Offered:
 		c.log.Info("this capsule is not the queue's single active consumer any more", "fence", a.Fence, "reason", a.Reason)
 	default:
 		c.log.Warn("the queue's lease is lost: no more jobs are delivered, and running jobs cannot be settled", "fence", a.Fence, "reason", a.Reason, "revoked", revoked)

@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"maps"
+	"math"
 	"slices"
 	"sync"
 	"time"
@@ -179,14 +180,18 @@ func (s *Set) PeersChanged() {
 }
 
 // tellPeersLocked gives one candidate the list of its competitors: the other capsules that serve its queue and have an
-// app.
+// app. One that is offering the lease ranks last, so the lease returns to it only if the jobs fail here too.
 func (s *Set) tellPeersLocked(key capsuleQueue) {
 	candidate := s.candidates[key]
 	rivals, behind := s.o.Group.Rivals(key.queue, key.capsule)
 	candidate.capsule.SetBehind(key.queue, behind)
 	var others []leases.Peer
 	for _, p := range rivals {
-		others = append(others, leases.Peer{ID: candidateID(p.Agent, p.Name), Priority: p.ConsumerPriority})
+		peer := leases.Peer{ID: candidateID(p.Agent, p.Name), Priority: p.ConsumerPriority}
+		if slices.Contains(p.Offers, key.queue) {
+			peer.Priority = math.MinInt
+		}
+		others = append(others, peer)
 	}
 	candidate.runner.Tell(func(m *leases.Machine, now time.Time) { m.Peers(now, candidate.priority, others) })
 }
