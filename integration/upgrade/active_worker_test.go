@@ -45,14 +45,38 @@ func TestTheFenceNeverFallsInAnUpgradeOrARollback(t *testing.T) {
 	}
 }
 
+// The standby is too old to know of offers. It sees a release that names it as the successor.
+func TestAFailingPodLeavesTheLedgerToAnOlderStandby(t *testing.T) {
+	harness.Slow(t)
+	harness.Parallel(t)
+	const file = "queues: [{name: q, single_active_consumer: true, retry: {max_attempts: 1000, backoff: [1ms]}}]\n" +
+		"capsules: [{name: main, queues: [q], consumer_priority: %d}]\n"
+	server, released := harness.StartNATS(t), harness.ReleasedAgent(t, harness.WithOutbox)
+	failing := harness.StartAgent(t, harness.Settings{ID: "new", NATS: server.URL, YAML: fmt.Sprintf(file, 1)})
+	standby := harness.StartAgent(t, harness.Settings{ID: "old", NATS: server.URL, Binary: released, YAML: fmt.Sprintf(file, 0)})
+	failing.Publish("q", "")
+	first := failing.App("main").Hold(1)[0]
+	failing.SettleOne(first, api.Settlement{Result: api.Nack})
+	var taken []api.Delivery
+	harness.Eventually(t, "the standby gets the job", harness.Timeout, func() bool {
+		for _, d := range failing.App("main").Pull(1, 100*time.Millisecond) {
+			failing.SettleOne(d, api.Settlement{Result: api.Nack})
+		}
+		taken = standby.App("main").Pull(1, 100*time.Millisecond)
+		return len(taken) > 0
+	})
+	if taken[0].Fence <= first.Fence {
+		t.Errorf("the standby has the fence %d after %d", taken[0].Fence, first.Fence)
+	}
+}
+
 // An agent is killed, and the next one adopts its job under a leader of another release.
 func TestAJobIsAdoptedInAMixedFleet(t *testing.T) {
 	harness.Slow(t)
 	harness.Parallel(t)
-	for _, commit := range []string{harness.WithStepLogs, harness.WithAdoption} {
-		released := harness.ReleasedAgent(t, commit)
-		t.Run(commit+"/leads", func(t *testing.T) { adoptUnder(t, released, harness.Fairlead) })
-		t.Run(commit+"/adopts", func(t *testing.T) { adoptUnder(t, harness.Fairlead, released) })
+	for _, commit := range []string{harness.WithStepLogs, harness.WithAdoption, harness.WithOutbox} {
+		t.Run(commit+"/leads", func(t *testing.T) { adoptUnder(t, harness.ReleasedAgent(t, commit), harness.Fairlead) })
+		t.Run(commit+"/adopts", func(t *testing.T) { adoptUnder(t, harness.Fairlead, harness.ReleasedAgent(t, commit)) })
 	}
 }
 

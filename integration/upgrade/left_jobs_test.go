@@ -16,7 +16,7 @@ func TestALeftJobSurvivesAChangeOfRelease(t *testing.T) {
 	harness.Slow(t)
 	harness.Parallel(t)
 	releases := harness.JournalReleases[slices.Index(harness.JournalReleases, harness.WithAdoption):]
-	for _, commit := range append([]string{harness.WithLeftJobs}, releases...) {
+	for _, commit := range append([]string{harness.WithLeftJobs, harness.WithLeftHeaders}, releases...) {
 		t.Run(commit, func(t *testing.T) {
 			harness.Parallel(t)
 			released := harness.ReleasedAgent(t, commit)

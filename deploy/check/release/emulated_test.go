@@ -23,6 +23,7 @@ func TestOnAnEmulatedHost(t *testing.T) {
 	mustRun(t, "", "cp", releasedPackage(t, cache, release090, "0.9.0"), files+"/0.9.0.deb")
 	mustRun(t, "", "cp", releasedPackage(t, cache, release100, "1.0.0"), files+"/1.0.0.deb")
 	mustRun(t, "", "cp", releasedPackage(t, cache, release110, "1.1.0"), files+"/1.1.0.deb")
+	mustRun(t, "", "cp", releasedPackage(t, cache, release120, "1.2.0"), files+"/1.2.0.deb")
 	m := startMachine(t, cache)
 	mustRun(t, files, "tar", "-cf", m.dir+"/files.tar", ".")
 	m.do("unpack", m.dir+"/files.tar")
@@ -31,6 +32,7 @@ func TestOnAnEmulatedHost(t *testing.T) {
 	m.do("run", "sh -eux upgrade_embedded.sh 0.9.0.deb")
 	m.do("run", "sh -eux upgrade_embedded.sh 1.0.0.deb")
 	m.do("run", "sh -eux upgrade_embedded.sh 1.1.0.deb")
+	m.do("run", "sh -eux upgrade_embedded.sh 1.2.0.deb")
 	m.do("run", "sh -eux page.sh")
 	m.do("run", "sh -eux faults.sh before_power_cut")
 	m.cutPower()
@@ -44,6 +46,7 @@ const (
 	release090 = "a62ddd4f"
 	release100 = "bc7e47d0"
 	release110 = "af1dab0f"
+	release120 = "ebf332f7"
 )
 
 // releasedPackage returns the Debian package that an earlier release builds. It keeps that release in the folder cache.

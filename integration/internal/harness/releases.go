@@ -24,17 +24,21 @@ const (
 	WithSpareSlots = "a62ddd4f"
 	WithStepLogs   = "bc7e47d0"
 	WithAdoption   = "af1dab0f"
+	WithOutbox     = "ebf332f7"
 )
 
-// WithLeftJobs is no release, but its stored data must keep working too. It introduced the formats in which a stopping agent
-// leaves its running jobs to the next one.
-const WithLeftJobs = "5840dc46"
+// These commits are no releases, but their stored data must keep working too. Each has introduced a format.
+const (
+	WithLeftJobs       = "5840dc46" // a stopping agent leaves its running jobs to the next one
+	WithLeftHeaders    = "282bfa6f" // its note has the headers of those jobs
+	WithReservedFences = "dabdec43" // a lease's record has the fences that its holder may give out
+)
 
 // JournalReleases lists the releases that can share a queue with the code under test. They are the commits in
 // .ci/releases.
 var JournalReleases = []string{
 	JournalV1, WithJobTable, WithErasures, WithEvents, WithSteps, WithSignals, WithFollowUps, WithSpareSlots, WithStepLogs,
-	WithAdoption,
+	WithAdoption, WithOutbox,
 }
 
 // Rolled returns those of the given releases whose programs and rolling upgrades this run tests; see [longtest.Releases].
