@@ -54,12 +54,15 @@ type PullResult struct {
 // ends while the agent is responding, the jobs in that response return to the queue when their lease or the session
 // ends.
 func (c *Client) Pull(ctx context.Context, r PullRequest) (*PullResult, error) {
-	return c.pullUntil(ctx, nil, r)
+	got, _, err := c.pullUntil(ctx, nil, r, 0)
+	return got, err
 }
 
 // pullUntil is like Pull, but asks the agent to end the pull when hangUp ends. Unlike cancelling ctx, that still
 // returns the jobs that the agent has already sent. hangUp may be nil.
-func (c *Client) pullUntil(ctx, hangUp context.Context, r PullRequest) (*PullResult, error) {
+//
+// Unless the number is 0, it is the pull's place among those of its session. The agent can then ask for overlapping pulls.
+func (c *Client) pullUntil(ctx, hangUp context.Context, r PullRequest, number uint64) (_ *PullResult, overlap bool, _ error) {
 	q := request{method: http.MethodPost, path: r.path(), header: http.Header{"Accept": {api.TypeFrames}}, hangUp: hangUp}
 	decode := decodeFrames
 	if r.Format == NDJSON {
@@ -69,25 +72,29 @@ func (c *Client) pullUntil(ctx, hangUp context.Context, r PullRequest) (*PullRes
 	if r.Slots != 0 {
 		q.header.Set(api.HeaderSlots, strconv.Itoa(r.Slots))
 	}
+	if number != 0 {
+		q.header.Set(api.HeaderPullNumber, strconv.FormatUint(number, 10))
+	}
 	if len(r.Settle) > 0 {
 		q.json = r.Settle
 	}
 	res, body, err := c.do(ctx, q)
 	if err != nil {
-		return nil, err
+		return nil, false, err
 	}
 	out := &PullResult{Draining: res.Header.Get(api.HeaderState) == api.StateDraining}
 	out.Concurrency, _ = strconv.Atoi(res.Header.Get(api.HeaderConcurrency))
 	out.Limited = res.Header.Get(api.HeaderLimited) != ""
+	overlap = res.Header.Get(api.HeaderOverlap) != ""
 	if res.StatusCode == http.StatusNoContent {
-		return out, nil
+		return out, overlap, nil
 	}
 	// Each delivery has more than 200 bytes of metadata, which bounds their number.
 	out.Deliveries = make([]api.Delivery, 0, min(max(r.Max, 1), len(body)/200))
 	if err := decode(body, out); err != nil {
-		return nil, c.protocolError("pull: %w", err)
+		return nil, false, c.protocolError("pull: %w", err)
 	}
-	return out, nil
+	return out, overlap, nil
 }
 
 // path returns the URL path and query of the pull request.

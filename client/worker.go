@@ -10,7 +10,6 @@ import (
 	"runtime"
 	"runtime/debug"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
@@ -92,6 +91,7 @@ type worker struct {
 	returned chan *job     // jobs whose handlers have returned; read by run
 	done     chan struct{} // closed when run stops reading inbox
 	calls    sync.WaitGroup
+	starts   startQueue
 
 	session          *Session // nil while no session is open
 	runningInSession int      // the running handlers whose jobs that session has pulled
@@ -102,7 +102,8 @@ type worker struct {
 	pending          []*job    // jobs whose results are waiting to be sent
 	pendingSince     time.Time
 	settleBytes      int // bytes of outputs and error messages in the settle requests in flight
-	pullsInFlight    int
+	pullsInFlight    int // includes those whose responses wait in sequence
+	sequence         pullSequence
 	requested        int       // the number of jobs that the pulls in flight have requested
 	pullAt           time.Time // the earliest time for the next pull
 	pullBackoff      time.Duration
@@ -226,10 +227,12 @@ func (w *worker) step(pulls, ctx context.Context, now time.Time) time.Duration {
 	for !w.stopping && w.session != nil && !w.empty.checking && due(w.pullAt) {
 		free := min(w.concurrency-w.running, w.remaining) - w.requested
 		another := free >= max(w.maxPerPull, minPull) && w.pullsInFlight < maxPulls && !w.untilEmpty
-		if free == 0 || !another && (w.pullsInFlight > 0 || !due(lingerUntil)) {
+		inSequence := w.pullsInFlight == 0 || w.mayOverlap(free)
+		if free == 0 || !another && (!inSequence || !due(lingerUntil)) {
 			break
 		}
-		w.pull(pulls, min(free, w.maxPerPull))
+		// The large pulls of a large worker are open together even without a backlog, so they are not numbered.
+		w.pull(pulls, min(free, w.maxPerPull), !w.untilEmpty && (w.pullsInFlight == 0 || !another))
 	}
 	for len(w.pending) > 0 && w.settleBytes < maxSettleBytesInFlight && (w.stopping && w.running == 0 || due(w.pendingSince.Add(linger))) {
 		w.sendResults(ctx)
@@ -243,7 +246,7 @@ func (w *worker) step(pulls, ctx context.Context, now time.Time) time.Duration {
 
 // pull starts a request for n jobs, which also carries the pending results. When the response arrives, the event loop
 // starts the handlers.
-func (w *worker) pull(ctx context.Context, n int) {
+func (w *worker) pull(ctx context.Context, n int, numbered bool) {
 	jobs, session, slots := w.takePending(), w.session, w.slots()
 	w.pullsInFlight++
 	w.requested += n
@@ -260,47 +263,71 @@ func (w *worker) pull(ctx context.Context, n int) {
 	default:
 		r.Wait = pullWait
 	}
+	place := new(numberedPull)
+	if numbered {
+		place = w.sequence.add()
+	}
 	w.request(func() func() {
-		got, err := w.client.pullUntil(ctx, w.pullCtx, r)
-		return func() {
+		got, overlap, err := w.client.pullUntil(ctx, w.pullCtx, r, place.number)
+		handle := func() {
 			w.pullsInFlight--
 			w.requested -= n
-			if err == nil {
-				w.recordAgentResult(nil)
-				w.handleSettleResults(jobs, got.SettleFailed)
-				w.warnOfCapsuleLimit(got, slots)
-				w.startHandlers(got.Deliveries, session)
-				switch {
-				case !idle || len(got.Deliveries) > 0:
-					w.empty = emptiness{}
-				case got.Draining:
-					w.pullAt, w.empty = time.Now().Add(idleWait), emptiness{}
-				default:
-					w.handleEmptyPull()
-				}
+			if err != nil {
+				w.handlePullError(err, n, jobs, session)
 				return
 			}
-			w.empty = emptiness{}
-			if w.pullCtx.Err() != nil { // the agent refuses a pull after a hang-up, whatever results it carries
-				w.retryResults(jobs)
-				return
+			w.recordAgentResult(nil)
+			w.handleSettleResults(jobs, got.SettleFailed)
+			w.warnOfCapsuleLimit(got, slots)
+			w.startHandlers(got.Deliveries, session)
+			w.updateEmptiness(got, idle)
+		}
+		if !numbered {
+			return handle
+		}
+		return func() {
+			if w.sequence.invited = nil; overlap {
+				w.sequence.invited = session
 			}
-			if w.resend(jobs, err) {
-				return
-			}
-			if e := (*api.Error)(nil); errors.As(err, &e) && e.Code == api.CodeUnknownSession {
-				session.Close() // keepSession opens a new session
-				return
-			}
-			if errors.Is(err, ErrAnswerTooLarge) && n > 1 {
-				w.maxPerPull = n / 2
-				return
-			}
-			w.recordAgentResult(err)
-			w.pullBackoff = nextBackoff(w.pullBackoff)
-			w.pullAt = time.Now().Add(jitter(w.pullBackoff))
+			w.sequence.finish(place, err == nil && len(got.Deliveries) > 0, handle)
 		}
 	})
+}
+
+// updateEmptiness records what the response to a pull shows about the end of a drain. idle is true if that pull could find
+// the queues empty.
+func (w *worker) updateEmptiness(got *PullResult, idle bool) {
+	switch {
+	case !idle || len(got.Deliveries) > 0:
+		w.empty = emptiness{}
+	case got.Draining:
+		w.pullAt, w.empty = time.Now().Add(idleWait), emptiness{}
+	default:
+		w.handleEmptyPull()
+	}
+}
+
+// handlePullError handles the failure of a pull for n jobs, which has carried the results of these jobs.
+func (w *worker) handlePullError(err error, n int, jobs []*job, session *Session) {
+	w.empty = emptiness{}
+	if w.pullCtx.Err() != nil { // the agent refuses a pull after a hang-up, whatever results it carries
+		w.retryResults(jobs)
+		return
+	}
+	if w.resend(jobs, err) {
+		return
+	}
+	if e := (*api.Error)(nil); errors.As(err, &e) && e.Code == api.CodeUnknownSession {
+		session.Close() // keepSession opens a new session
+		return
+	}
+	if errors.Is(err, ErrAnswerTooLarge) && n > 1 {
+		w.maxPerPull = n / 2
+		return
+	}
+	w.recordAgentResult(err)
+	w.pullBackoff = nextBackoff(w.pullBackoff)
+	w.pullAt = time.Now().Add(jitter(w.pullBackoff))
 }
 
 // slots returns how many jobs the open session can run at once. The agent knows nothing of the handlers that an earlier
@@ -334,7 +361,7 @@ func (w *worker) startHandlers(ds []api.Delivery, session *Session) {
 	if at := now.Add(w.extendPeriod); len(w.held) == 0 || at.Before(w.extendAt) {
 		w.extendAt = at
 	}
-	b := &batch{waiting: make(chan *job, len(ds))}
+	jobs := make([]*job, len(ds))
 	for i := range ds {
 		ctx, cancel := context.WithCancelCause(w.handlerCtx)
 		j := &job{Delivery: &ds[i], ctx: ctx, cancel: cancel, running: true, session: session, extendedAt: now}
@@ -346,29 +373,9 @@ func (w *worker) startHandlers(ds []api.Delivery, session *Session) {
 		if reason, ok := w.earlyRevocations[j.Token]; ok {
 			w.revoke(j.Token, reason)
 		}
-		b.waiting <- j
+		jobs[i] = j
 	}
-	close(b.waiting)
-	go w.runBatch(b)
-}
-
-// batch distributes the jobs of one pull response among handler goroutines.
-type batch struct {
-	waiting chan *job   // jobs that no goroutine has taken yet
-	standby atomic.Bool // a new goroutine is about to take the next job
-}
-
-// runBatch runs the handlers of b's jobs until none is left. Before it runs a handler, it makes sure that a spare
-// goroutine is starting for the next job. All jobs can therefore run concurrently, but quick jobs do not need one
-// goroutine each.
-func (w *worker) runBatch(b *batch) {
-	b.standby.Store(false)
-	for j := range b.waiting {
-		if len(b.waiting) > 0 && !b.standby.Swap(true) {
-			go w.runBatch(b)
-		}
-		w.handle(j)
-	}
+	w.start(jobs)
 }
 
 // errExited is the error of a handler that called runtime.Goexit, as testing.T.FailNow does.

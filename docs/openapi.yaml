@@ -129,6 +129,7 @@ paths:
         - {$ref: "#/components/parameters/Lease"}
         - {$ref: "#/components/parameters/Session"}
         - {$ref: "#/components/parameters/Slots"}
+        - {$ref: "#/components/parameters/PullNumber"}
         - {$ref: "#/components/parameters/Accept"}
       requestBody: {$ref: "#/components/requestBodies/OptionalSettlements"}
       responses:
@@ -138,6 +139,7 @@ paths:
             Fairlead-State: {$ref: "#/components/headers/State"}
             Fairlead-Concurrency: {schema: {type: integer, format: int64}, required: true, description: "the capsule's, which all its workers share"}
             Fairlead-Limited: {schema: {enum: [concurrency]}, required: false, description: "workers have free handlers, and the capsule has no free slot"}
+            Fairlead-Overlap: {schema: {enum: [backlog]}, required: false, description: "for a numbered pull: send further ones while one is open"}
           content:
             application/x-ndjson: {schema: {type: string, format: binary}, x-itemSchema: {anyOf: [{$ref: "#/components/schemas/Delivery"}, {$ref: "#/components/schemas/SettleFailed"}]}}
             application/vnd.fairlead.frames: {schema: {type: string, format: binary, description: "frames of u32 length of the rest, u32 length of the metadata, metadata as a line of the other form without data, payload; big-endian"}}
@@ -160,6 +162,7 @@ paths:
         - {$ref: "#/components/parameters/Lease"}
         - {$ref: "#/components/parameters/Session"}
         - {$ref: "#/components/parameters/Slots"}
+        - {$ref: "#/components/parameters/PullNumber"}
       responses:
         "200":
           description: the payload. Application headers are Fairlead-Header-NAME
@@ -178,6 +181,7 @@ paths:
             Fairlead-Give-Way-At: {description: "the delivery's give_way_at", schema: {type: string, format: date-time}, required: false}
             Fairlead-Concurrency: {schema: {type: integer, format: int64}, required: true}
             Fairlead-Limited: {schema: {enum: [concurrency]}, required: false}
+            Fairlead-Overlap: {schema: {enum: [backlog]}, required: false}
             Fairlead-Fence: {schema: {type: integer, format: int64}, required: true}
             Fairlead-Id: {schema: {type: string}, required: false}
             Fairlead-Kind: {schema: {type: string}, required: false}
@@ -1232,6 +1236,7 @@ components:
     Lease: {name: lease, in: query, description: "how long a delivery may take until it is settled or extended, 10ms to 24h. Default: the capsule's, for extend the delivery's own", schema: {$ref: "#/components/schemas/Duration"}}
     Session: {name: session, in: query, description: "the session that holds what is pulled, or connection: this connection is the session", schema: {type: string}}
     Slots: {name: Fairlead-Slots, in: header, description: "with a session: how many jobs it can run at once. A capsule without a written concurrency allows the sum over its live sessions", schema: {type: integer, format: int64, minimum: 1, maximum: 100000}}
+    PullNumber: {name: Fairlead-Pull-Number, in: header, description: "with Fairlead-Slots: the pull's place among those of its session. A pull gets jobs only after all pulls with lower numbers have ended", schema: {type: integer, format: int64, minimum: 1}}
     Accept: {name: Accept, in: header, description: "application/vnd.fairlead.frames asks for frames", schema: {type: string}}
     SnoozeDelay: {name: delay, in: query, required: true, description: at most 3654d, schema: {$ref: "#/components/schemas/Duration"}}
     Scope: {name: scope, in: query, description: "key holds back all jobs of the tenant, queue those of all tenants", schema: {enum: [job, key, queue], default: job}}

@@ -32,6 +32,12 @@ const (
 	HeaderGiveWayAt   = "Fairlead-Give-Way-At" // an RFC 3339 time; see [Delivery.GiveWayAt]
 	// HeaderSlots, on a pull with a session, declares how many jobs that session can run at once: 1 to MaxSlots.
 	HeaderSlots = "Fairlead-Slots"
+	// HeaderPullNumber, on a pull with [HeaderSlots], is the pull's place among those of its session, from 1. A pull
+	// gets jobs only after all pulls with lower numbers have ended.
+	HeaderPullNumber = "Fairlead-Pull-Number"
+	// HeaderOverlap is set to "backlog" on the response to a numbered pull if the worker should send further ones
+	// while that of another handler is open.
+	HeaderOverlap = "Fairlead-Overlap"
 	// HeaderConcurrency is set on the response to every valid pull. It gives the capsule's concurrency limit, which all
 	// of the capsule's workers at this agent share.
 	HeaderConcurrency = "Fairlead-Concurrency"

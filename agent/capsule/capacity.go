@@ -28,6 +28,7 @@ type declaration struct {
 	pulls    int                        // how many pulls of the session are open
 	askedAt  time.Time                  // when the last one ended, if it found no job
 	unwatch  func() bool                // cancels the callback for the session's end
+	sequence pullSequence
 }
 
 // overdue returns how many of the declared slots are held by handlers whose jobs the leader no longer counts.

@@ -18,6 +18,7 @@
 //   - A pull returns as soon as it has a job and no further job is about to arrive. A pull that does not wait returns
 //     once each queue has been polled. However slowly further jobs arrive, the first job is held back for at most a
 //     tenth of a second.
+//   - A session's numbered pulls get their jobs in the order of the numbers. Without a backlog, at most one stays open.
 //   - A queue with a single active consumer is polled only while the capsule holds its consumer lease, and for one job
 //     at a time. The capsule gives up the lease if other queues have used all credit for a second.
 //   - The worker that has finished such a queue's last job gets the next one, if it has room and pulls within a quarter of a

@@ -167,7 +167,7 @@ func (c *Capsule) claimSlot(s *source, j *inflight.Job) *pull {
 	for rank := first; rank < ranks; rank++ {
 		for _, p := range c.pulls {
 			if c.rank(s, p) == rank && j.Assign(&s.load, p.worker) {
-				return p
+				return claimInSequence(p)
 			}
 		}
 	}

@@ -36,6 +36,10 @@ type Request struct {
 	Session context.Context
 	// Handlers, unless it is nil, says how many of the session's slots are held by handlers whose deliveries have ended.
 	Handlers interface{ Overdue() int }
+	// Number, unless it is 0, is the pull's place among those of its session, which must have declared its slots. The
+	// capsule fills such pulls in the order of their numbers. Response must then end when the pull's response is written.
+	Number   uint64
+	Response context.Context
 }
 
 // Status is a snapshot of a capsule's state.

@@ -26,6 +26,7 @@ type reader struct {
 	lastNotice      *queue.Message // from the latest notice; nil once it has answered a read
 	awaitingContent *queue.Message // passed to the queue while its content is being read
 	afterContent    []func()       // called when that read ends
+	contentTaker    string         // the agent process whose takes wait in afterContent
 
 	share         agentwide.ReadShare
 	relisting     bool // a listing has failed, and the next try is scheduled
@@ -244,7 +245,9 @@ func (l *leader) readContent(m *queue.Message) {
 // If a job's content could not be read, that job and the ones after it are removed from the request. They are requeued
 // at once, so that jobs for later requests do not overtake them. The queue then reads the job again.
 func (l *leader) awaitContent(t *pendingTake, then func()) {
-	if l.awaitingContent != nil && slices.ContainsFunc(t.taken, func(x queue.Taken) bool { return x.Message == l.awaitingContent }) {
+	isBehind := len(t.taken) > 0 && len(l.afterContent) > 0 && l.contentTaker == t.incarnation // an agent's takes can overlap
+	if isBehind || l.awaitingContent != nil && slices.ContainsFunc(t.taken, func(x queue.Taken) bool { return x.Message == l.awaitingContent }) {
+		l.contentTaker = t.incarnation
 		l.afterContent = append(l.afterContent, func() { l.awaitContent(t, then) })
 		return
 	}

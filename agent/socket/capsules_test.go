@@ -84,3 +84,14 @@ func TestSlotsOfAPull(t *testing.T) {
 		t.Errorf("without a session: %d %s", a.StatusCode, a.body)
 	}
 }
+
+func TestAPullNumberNeedsSlots(t *testing.T) {
+	r := newRig(t)
+	const path = "/v1/capsules/work/pull?session=connection"
+	for _, bad := range []string{"0", "-1", "first"} {
+		wantError(t, r.call("POST", path, "", api.HeaderSlots, "32", api.HeaderPullNumber, bad), http.StatusBadRequest, api.CodeBadRequest)
+	}
+	if a := r.call("POST", path, "", api.HeaderPullNumber, "1"); a.StatusCode != http.StatusBadRequest || !strings.Contains(a.body, api.HeaderSlots) {
+		t.Errorf("without slots: %d %s", a.StatusCode, a.body)
+	}
+}

@@ -13,6 +13,7 @@ import (
 	"github.com/fairlead/fairlead/agent/broker"
 	"github.com/fairlead/fairlead/agent/capsule"
 	"github.com/fairlead/fairlead/agent/delivery"
+	"github.com/fairlead/fairlead/internal/parse"
 )
 
 const (
@@ -67,8 +68,30 @@ func (x *exchange) readPullParams() (*pullParams, error) {
 	if err := x.readSlots(t); err != nil {
 		return nil, err
 	}
+	if err := x.readPullNumber(t); err != nil {
+		return nil, err
+	}
 	x.w.Header()[api.HeaderConcurrency] = []string{strconv.Itoa(settings.Concurrency)}
 	return t, nil
+}
+
+// readPullNumber parses the Fairlead-Pull-Number header, and stores its value in the pull's parameters.
+func (x *exchange) readPullNumber(t *pullParams) error {
+	values := x.r.Header[api.HeaderPullNumber]
+	if len(values) == 0 {
+		return nil
+	}
+	number, err := parse.Int(values[0])
+	switch {
+	case len(values) > 1:
+		return badRequest("%s is given %d times: give it once", api.HeaderPullNumber, len(values))
+	case err != nil || number < 1:
+		return badRequest("the header %s cannot be %.32q%s: count the session's pulls from 1", api.HeaderPullNumber, values[0], parse.Detail(err))
+	case t.request.Slots == 0:
+		return badRequest("the header %s needs a session and the header %s: add them, or leave it out", api.HeaderPullNumber, api.HeaderSlots)
+	}
+	t.request.Number, t.request.Response = uint64(number), x.r.Context() // the server ends that context after the handler
+	return nil
 }
 
 func unknownSession() *api.Error {
@@ -170,6 +193,9 @@ func (x *exchange) fetch(t *pullParams) ([]*broker.Message, delivery.Owner, erro
 	}
 	if c, ok := owner.(interface{ Limited() bool }); ok && c.Limited() {
 		x.w.Header()[api.HeaderLimited] = []string{"concurrency"}
+	}
+	if c, ok := owner.(interface{ InvitesOverlap() bool }); ok && t.request.Number > 0 && c.InvitesOverlap() {
+		x.w.Header()[api.HeaderOverlap] = []string{"backlog"}
 	}
 	switch {
 	case err == nil || ctx.Err() == nil:
