@@ -1,8 +1,10 @@
 """The migration and the system checks."""
 
 import re
+import subprocess
+import sys
 
-from harness import NO_AGENT, Case, manage, sql, undone
+from harness import NO_AGENT, PATIENCE, Case, manage, sql, undone
 from django.core import checks
 from django.core.exceptions import ImproperlyConfigured
 from django.core.management import call_command
@@ -85,3 +87,7 @@ class TestTable(Case):
 
     def test_a_project_without_the_app_gets_no_migration(self):
         self.assertEqual(manage("showmigrations", INSTALLED_APPS=["fairlead_client.django"], TASKS=tasks()), (0, ""))
+
+    def test_the_app_loads_beside_a_celery_module_without_a_spec(self):
+        script = "import celery, django; celery.__spec__ = None; django.setup()"  # as in Celery 5.2
+        self.assertEqual(subprocess.run([sys.executable, "-c", script], timeout=PATIENCE).returncode, 0)

@@ -1,6 +1,7 @@
 # mypy: disable-error-code="import", allow-subclassing-any
 """The Django app. A backend for Django's Tasks needs only its migration, and checks its own option."""
 
+import sys
 from importlib.util import find_spec
 
 from django.apps import AppConfig
@@ -11,7 +12,7 @@ class OutboxConfig(AppConfig):
     label = "fairlead_outbox"
 
     def ready(self) -> None:
-        if find_spec("celery"):
+        if "celery" in sys.modules or find_spec("celery"):  # find_spec raises for the module of Celery 5.2, which has no spec
             from . import celery_app
 
             celery_app.install()
