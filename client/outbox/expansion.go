@@ -72,7 +72,7 @@ func textBytes(column string) string {
 	return fmt.Sprintf(`case when not exists (
 		select from (
 			select sum(octet_length(number::text)) over (rows unbounded preceding) as digits
-			from jsonb_path_query(%[1]s, 'strict $.**{0 to 1000} ? (@.type() == "number" && (@.abs() > 1e20 || @.abs() < 1e-20))') as number
+			from jsonb_path_query(%[1]s, 'strict $.**{0 to 1000} ? (@ > 1e20 || @ < 1e-20 && (@ > -1e-20 || @ < -1e20))') as number
 		) as numbers where digits > %[2]d
 	) then octet_length(%[1]s::text)::bigint end`, column, maxPayload)
 }

@@ -2,6 +2,7 @@ package outbox
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/rand"
 	"database/sql"
@@ -12,6 +13,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/client"
+	"github.com/fairlead/fairlead/internal/relaywatch"
 )
 
 const (
@@ -43,24 +45,35 @@ func (o Outbox) Relay(ctx context.Context, db *sql.DB) error {
 		return err
 	}
 	defer r.close()
-	logger := o.logger()
+	logger, watcher := o.logger(), relaywatch.From(ctx)
 	for ctx.Err() == nil {
+		if watcher != nil {
+			r.table.largestPayload = cmp.Or(watcher.LargestPayload(), maxPayload)
+		}
 		skip := r.holds.plan(time.Now())
 		result, err := r.moveBatch(ctx, skip)
+		round := relaywatch.Round{Published: result.published}
 		if err == nil || len(result.refusals) > 0 {
 			for _, f := range r.holds.update(time.Now(), skip.retried, result.refusals) {
+				round.Refusals = append(round.Refusals, relaywatch.Refusal{ID: f.row.id, Queue: f.row.queue, Tenant: f.row.tenant, Err: f.err})
 				logger.ErrorContext(ctx, "outbox: a row stays in the table, and will be tried again",
 					"id", f.row.id, "queue", f.row.queue, "key", f.row.tenant, "error", f.err, "refused_in_batch", len(result.refusals))
 			}
 		}
+		if !errors.Is(err, errBusy) && (ctx.Err() == nil || len(r.confirmed) > 0) {
+			round.Err = err
+		}
+		if watcher != nil {
+			watcher.Record(round)
+		}
 		switch {
-		case err == nil && result.unanswered:
-			r.awaitAgent(ctx, logger)
-		case errors.Is(err, errBusy), err == nil && !result.more:
-			sleep(ctx, pollInterval)
-		case err != nil && (ctx.Err() == nil || len(r.confirmed) > 0):
+		case round.Err != nil:
 			logger.ErrorContext(ctx, "outbox: the relay cannot use the database", "error", err)
 			sleep(ctx, errorPause)
+		case result.unanswered:
+			r.awaitAgent(ctx, logger)
+		case !result.more:
+			sleep(ctx, pollInterval)
 		}
 	}
 	return nil
@@ -144,7 +157,7 @@ func (o Outbox) newRelay(db *sql.DB) (*relay, error) {
 	if db == nil {
 		return nil, errors.New("outbox: the database is nil: open it before the relay starts")
 	}
-	r := &relay{table: table{s, db, rand.Text()}, agent: o.Client, ownsAgent: o.Client == nil, holds: holds{byScope: map[scope]hold{}}}
+	r := &relay{table: table{s, db, rand.Text(), maxPayload}, agent: o.Client, ownsAgent: o.Client == nil, holds: holds{byScope: map[scope]hold{}}}
 	if r.ownsAgent {
 		if r.agent, err = client.NewFromEnvironment(); err != nil {
 			return nil, fmt.Errorf("outbox: %w", err)
@@ -161,7 +174,8 @@ func (r *relay) close() {
 
 // batchResult says what became of the rows of a batch.
 type batchResult struct {
-	confirmed  []string // ids
+	confirmed  []string       // ids
+	published  map[string]int // the number of confirmed rows, by queue
 	refusals   []refusal
 	more       bool // further rows may be waiting
 	unanswered bool // a request has ended without the agent's answer
@@ -224,7 +238,7 @@ func (r *relay) publish(ctx context.Context, rows []row) (result batchResult) {
 		byQueue[queue] = append(byQueue[queue], &rows[i])
 		size += rows[i].size()
 	}
-	result.more = size >= maxBatchBytes
+	result.published, result.more = map[string]int{}, size >= maxBatchBytes
 	began := time.Now()
 	for _, queue := range queues {
 		for rest, limit := byQueue[queue], firstRequestRows; len(rest) > 0; limit *= requestGrowth {
@@ -282,6 +296,7 @@ func (r *relay) publishToQueue(ctx context.Context, queue string, rows []*row, r
 			result.refusals = append(result.refusals, lineRefusal(row, line.Result.Error))
 		} else {
 			result.confirmed = append(result.confirmed, row.id)
+			result.published[queue]++
 		}
 		unanswered = unanswered[1:]
 		return nil

@@ -49,13 +49,15 @@ const (
 	maxBatchBytes = maxBatchRows * minRowBytes
 )
 
-// maxRowBytes is the size beyond which no row can be a job, even if its options repeat its payload in base64.
-const maxRowBytes = 3 * maxPayload
+// maxRowBytes returns the size beyond which no row can be a job of the largest payload, even if its options repeat the
+// payload in base64.
+func maxRowBytes(largestPayload int64) int64 { return 3*largestPayload + 1<<20 }
 
 // statements holds the SQL of one dialect. Lists are passed as JSON text, which every driver can send.
 type statements struct {
 	insert string // takes a list of [queue, tenant, payload, options]
 	oldest string // takes the queues, the tenants and the ids to skip, and returns the columns of a row
+	sized  bool   // oldest also takes maxRowBytes
 	delete string // takes a list of ids
 	stats  string // returns the number of rows, and the age of the oldest in seconds
 
@@ -73,7 +75,7 @@ var postgres = statements{
 	// The query starts at the oldest row each time, because a transaction can commit after others that wrote later. The row
 	// locks keep out relays of other kinds. PostgreSQL evaluates "sized" only as far as it is read, so the last limit
 	// spares it from loading the payloads that do not fit. A row that is too large for any job has null in place of its
-	// texts, and ends the batch. "offset 0" makes PostgreSQL measure each row only once.
+	// texts. "offset 0" makes PostgreSQL measure each row only once.
 	oldest: fmt.Sprintf(`with oldest as (
 			select id, queue, tenant, payload, options from outbox
 			where due <= now()
@@ -82,14 +84,15 @@ var postgres = statements{
 				and id not in (select json_array_elements_text($3::text::json)::uuid)
 			order by due limit %[1]d for update skip locked
 		), measured as (
-			select *, coalesce(%[2]s + %[3]s, %[4]d) as bytes from oldest offset 0
+			select *, coalesce(%[2]s + %[3]s, $4::bigint) as bytes from oldest offset 0
 		), sized as (
 			select *, row_number() over earlier as n, sum(bytes) over earlier as total
 			from measured window earlier as (rows unbounded preceding)
 		)
-		select id::text, queue, tenant, case when bytes < %[4]d then payload::text end, case when bytes < %[4]d then options::text end
-		from sized limit (select n from sized where total >= %[5]d limit 1)`,
-		maxBatchRows, textBytes("payload"), textBytes("options"), maxRowBytes, maxBatchBytes),
+		select id::text, queue, tenant, case when bytes < $4::bigint then payload::text end, case when bytes < $4::bigint then options::text end
+		from sized limit (select n from sized where total >= %[4]d limit 1)`,
+		maxBatchRows, textBytes("payload"), textBytes("options"), maxBatchBytes),
+	sized:  true,
 	delete: `delete from outbox where id = any (array(select json_array_elements_text($1::text::json)::uuid))`,
 	stats:  `select count(*), coalesce(extract(epoch from clock_timestamp()) - extract(epoch from min(due)), 0)::float8 from outbox`,
 	claim:  claimByLock,
@@ -135,6 +138,8 @@ type table struct {
 	*statements
 	db     *sql.DB
 	holder string // names this relay in a lease
+	// largestPayload is the size of the largest job that the agent could accept. Reading a larger row would only take memory.
+	largestPayload int64
 }
 
 // querier is a *sql.DB or a *sql.Tx.
@@ -144,7 +149,11 @@ type querier interface {
 
 // read returns the oldest rows that skip does not name, as far as they fit into a batch.
 func (t *table) read(ctx context.Context, from querier, skip *skipList) (batch []row, err error) {
-	rows, err := from.QueryContext(ctx, t.oldest, jsonArray(skip.queues), jsonArray(skip.tenants), jsonArray(skip.ids))
+	args := []any{jsonArray(skip.queues), jsonArray(skip.tenants), jsonArray(skip.ids)}
+	if t.sized {
+		args = append(args, maxRowBytes(t.largestPayload))
+	}
+	rows, err := from.QueryContext(ctx, t.oldest, args...)
 	if err != nil {
 		return nil, err
 	}
