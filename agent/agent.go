@@ -3,6 +3,7 @@ package agent
 import (
 	"cmp"
 	"context"
+	"database/sql"
 	"errors"
 	"fmt"
 	"net"
@@ -19,6 +20,7 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/service/events"
 	"github.com/fairlead/fairlead/agent/internal/service/node"
 	"github.com/fairlead/fairlead/agent/internal/service/provision"
+	"github.com/fairlead/fairlead/agent/internal/service/relay"
 	"github.com/fairlead/fairlead/agent/internal/service/status"
 	"github.com/fairlead/fairlead/agent/internal/service/steps"
 	"github.com/fairlead/fairlead/agent/internal/service/store"
@@ -48,6 +50,10 @@ type Options struct {
 	// Tracer records the spans of publishes and deliveries. nil disables tracing. The caller must stop the tracer after
 	// the agent has stopped.
 	Tracer *tracing.Tracer
+	// OutboxDB is the PostgreSQL database whose table "outbox" the agent relays. nil turns the relay off. This package
+	// links no driver, so the caller opens the database, at [config.Outbox.DatabaseURL] if the configuration has an
+	// outbox. The caller closes it after the agent has stopped. A pool of one connection is enough.
+	OutboxDB *sql.DB
 	// InProcess, if not nil, replaces the agent's sockets, listeners and NATS connections. Tests that run in virtual
 	// time need it.
 	InProcess InProcess
@@ -75,6 +81,7 @@ type Agent struct {
 	reporter   *status.Reporter
 	steps      *steps.Service
 	admin      *admin.Service
+	relay      *relay.Service // nil without an outbox, and until Start
 	metrics    *metrics.Metrics
 	servers    servers
 
@@ -142,6 +149,9 @@ func (a *Agent) Start(ctx context.Context) error {
 // queues to be set up, and then begins to serve. After an error, the caller must stop the agent.
 func (a *Agent) start(ctx context.Context) error {
 	started := time.Now()
+	if a.node.Settings().Outbox != nil && a.o.OutboxDB == nil {
+		return errors.New("agent: the configuration has an outbox, but Options.OutboxDB is nil: open the database with a driver of your choice")
+	}
 	e := a.node.Settings().NATS.Embedded
 	if e != nil { // before the sockets, whose files the store's owner could not use either
 		if err := store.FolderOf(e).CheckOwner(); err != nil {
@@ -297,6 +307,9 @@ func (a *Agent) shutDown(ctx context.Context) error {
 	// The overviews and the dashboard stop first, because they query the other components.
 	a.reporter.Overviews.Stop()
 	errs := []error{a.servers.stopDashboard(ctx)}
+	if a.relay != nil { // it finishes its batch while everything that a publish needs still runs
+		errs = append(errs, a.relay.Stop(ctx))
+	}
 	a.node.StopBackground()
 	errs = append(errs, a.releaseJobs(ctx))
 	errs = append(errs, a.servers.stopSockets(ctx)...)

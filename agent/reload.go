@@ -114,6 +114,7 @@ func changesNeedingRestart(old, new *config.Config) []string {
 	check("log", old.Log, new.Log)
 	check("metrics", old.Metrics, new.Metrics)
 	check("readiness", old.Readiness, new.Readiness)
+	check("outbox", old.Outbox, new.Outbox)
 	checkNoneRemoved := func(what string, before, after []string) {
 		if gone := slices.DeleteFunc(slices.Clone(before), func(name string) bool { return slices.Contains(after, name) }); len(gone) > 0 {
 			fixed = append(fixed, what+" (gone: "+strings.Join(gone, ", ")+")")

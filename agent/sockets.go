@@ -10,6 +10,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent/dashboard"
 	"github.com/fairlead/fairlead/agent/internal/service/node"
+	"github.com/fairlead/fairlead/agent/internal/service/relay"
 	"github.com/fairlead/fairlead/agent/internal/service/status/probes"
 	"github.com/fairlead/fairlead/agent/internal/service/store"
 	"github.com/fairlead/fairlead/agent/socket"
@@ -55,6 +56,10 @@ func (a *Agent) listen() (err error) {
 		o.Create = a.createQueue
 	}
 	a.servers.app = socket.New(app, o)
+	if a.o.OutboxDB != nil {
+		a.relay = relay.New(a.o.OutboxDB, o, a.log.Named("outbox"))
+		a.reporter.Outbox = a.relay.Status
+	}
 	adminSocket, err := a.openSocket(l.AdminSocket, 0o600)
 	if err != nil {
 		return fmt.Errorf("the admin socket cannot be opened: %w", err)
@@ -104,7 +109,7 @@ func (a *Agent) listenTCP(address, defaultAddress string, setting tcp.Setting) (
 	return l, nil
 }
 
-// serve starts answering requests on both sockets and on the dashboard.
+// serve starts answering requests on both sockets and on the dashboard, and starts the relay.
 func (a *Agent) serve() {
 	// Start the dashboard before the admin socket, which returns links to it.
 	if a.servers.dashboardListener != nil {
@@ -120,6 +125,9 @@ func (a *Agent) serve() {
 	close(a.servers.serving)
 	a.servers.app.Start()
 	a.servers.admin.Start()
+	if a.relay != nil {
+		a.relay.Start()
+	}
 	state := "ready"
 	if a.o.CallerLogsReady {
 		state = "listening"

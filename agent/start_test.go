@@ -244,3 +244,12 @@ func TestStopWithoutStart(t *testing.T) {
 		t.Errorf("Start after Stop: %v", err)
 	}
 }
+
+func TestAnOutboxWithoutItsDatabaseIsNotIgnored(t *testing.T) {
+	dir := t.TempDir()
+	cfg := settings(t, dir, "embedded: {store_dir: "+dir+"}")
+	cfg.Outbox = &config.Outbox{URL: "env:DATABASE_URL"}
+	if err := New(cfg, Options{}).Start(t.Context()); err == nil || !strings.Contains(err.Error(), "Options.OutboxDB") {
+		t.Errorf("got %v, want an error that names the option", err)
+	}
+}

@@ -28,6 +28,8 @@ type Config struct {
 	Readiness Readiness `yaml:"readiness"`
 	// The stream that stores events. Absent: it is created with the defaults when it is first needed, and an existing stream keeps its limits.
 	Events *Events `yaml:"events"`
+	// Turns the rows of the table `outbox` in the app's PostgreSQL database into jobs. Absent: the agent uses no database.
+	Outbox *Outbox `yaml:"outbox"`
 	// The queues that this agent serves or publishes to.
 	Queues []Queue `yaml:"queues" items:"1 1000 queues" required:"at least one queue, such as 'queues: [{name: orders}]'"`
 	// A capsule is a list of queues that apps pull from. If no capsule lists a queue, that queue gets a default capsule with the same name.

@@ -67,7 +67,7 @@ func (d *decoder) checkDashboard(c *Config) {
 
 // skipsSecret reports whether the secret at the given path is not needed, and names a variable that has no value.
 func (d *decoder) skipsSecret(at string) bool {
-	if !d.forTools || d.nodes[at] == nil {
+	if !d.forTools && !d.dev || d.nodes[at] == nil {
 		return false
 	}
 	written := d.nodes[at].Value

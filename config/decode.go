@@ -232,7 +232,9 @@ func (d *decoder) readStruct(v value, at string, f field, into reflect.Value) {
 		if at == "" && strings.HasPrefix(p.key.Value, "x-") {
 			continue // x- keys hold anchors, as in Compose files
 		}
-		if f.child(p.key.Value).key == "" && d.lookup != nil && !d.stopped { // skip the costly suggestion after a stop
+		if f.key == "outbox" && strings.ContainsAny(p.key.Value, "/@=") { // the usual message would quote the URL
+			d.problemAt(p.key, at, "a URL stands in place of a key: write `url: env:DATABASE_URL`, with a space after the first colon")
+		} else if f.child(p.key.Value).key == "" && d.lookup != nil && !d.stopped { // skip the costly suggestion after a stop
 			d.problemAt(p.key, join(at, p.key.Value), "unknown key%s", cmp.Or(typingHint(p.key.Value), suggestKey(f, p.key.Value)))
 		}
 	}

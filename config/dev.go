@@ -11,7 +11,7 @@ import (
 //
 // It keeps the file's queues and capsules, but with one replica and without restrictions on the socket's users. The
 // server and the sockets come from [Dev], and the agent gets a random id. The file's values for these settings are not
-// read, so their variables and secrets need not exist.
+// read, so their variables and secrets need not exist. If the variable of outbox.url is not set, Outbox is nil.
 func LoadDev(path, dir string) (*Config, []Problem, error) {
 	c, warnings, err := load(path, func(d *decoder) { d.dev = true })
 	if err != nil {

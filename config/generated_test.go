@@ -191,7 +191,7 @@ func (f field) meaning() string { return comments[f.path] }
 // comments are those of all fields, by their paths.
 var comments = func() map[string]string {
 	all := map[string]string{}
-	for _, name := range []string{"config.go", "queue.go", "events.go", "dashboard.go"} {
+	for _, name := range []string{"config.go", "queue.go", "events.go", "dashboard.go", "outbox.go"} {
 		file, err := parser.ParseFile(token.NewFileSet(), name, nil, parser.ParseComments)
 		if err != nil {
 			panic(err)

@@ -37,7 +37,8 @@ func Load(path string) (*Config, []Problem, error) {
 }
 
 // LoadForTools is like Load, but for programs that run no agent, such as a backup. If the variable that holds
-// dashboard.proxy_secret is not set, that is only a warning, and the secret is empty.
+// dashboard.proxy_secret is not set, that is only a warning, and the secret is empty. The variable of outbox.url need not
+// be set either.
 func LoadForTools(path string) (*Config, []Problem, error) {
 	return load(path, func(d *decoder) { d.forTools = true })
 }

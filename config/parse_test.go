@@ -125,7 +125,8 @@ func TestEveryValueOfAFullFile(t *testing.T) {
 	critical.Limits.MaxMessages, critical.Limits.Overflow = 7, OverflowRing
 	critical.DeadLetters.Evicted = true
 	diff(t, c, &Config{
-		Agent: Agent{ID: "orders-7f9c", DrainTimeout: 31 * time.Second, DrainTimeoutSet: true, PollInterval: 300 * time.Millisecond},
+		Outbox: &Outbox{URL: "env:DATABASE_URL"},
+		Agent:  Agent{ID: "orders-7f9c", DrainTimeout: 31 * time.Second, DrainTimeoutSet: true, PollInterval: 300 * time.Millisecond},
 		NATS: NATS{
 			URLs: []string{"nats://a:4222", "nats://b:4222"}, Prefix: "stage", Creds: "/run/secrets/app.creds",
 			TLS: &TLS{CA: "/run/tls/ca.pem", Cert: "/run/tls/tls.crt", Key: "/run/tls/tls.key"},

@@ -25,10 +25,11 @@ func (f field) isSecret() bool { return f.Tag.Get("secret") != "" }
 
 // mayHoldSecret reports whether error messages must hide the value v. That applies to credential settings. It also
 // applies to a scalar in place of the whole nats or tls section, which may be an address with a password, or a private key.
-// Such a scalar is hidden if it comes from a variable, or has an @ but no URL scheme.
+// Such a scalar is hidden if it comes from a variable, or has an @ but no URL scheme. A scalar in place of the outbox
+// section is always hidden.
 func (f field) mayHoldSecret(v value) bool {
 	isSection := f.key == "nats" || f.key == "tls"
-	return f.isSecret() || isSection && (v.expanded || strings.Contains(v.Value, "@") && !strings.Contains(v.Value, "://"))
+	return f.isSecret() || f.key == "outbox" || isSection && (v.expanded || strings.Contains(v.Value, "@") && !strings.Contains(v.Value, "://"))
 }
 
 // referenceForm matches the ways in which other tools refer to a secret. No hex or Base64 text with mixed case matches.

@@ -19,6 +19,7 @@ var sectionExamples = map[string]string{
 	"log":          "{level: debug}",
 	"metrics":      "{top_keys: 10}",
 	"readiness":    "{broker: false}",
+	"outbox":       "{url: env:DATABASE_URL}",
 	"queues":       "{name: orders}",
 	"capsules":     "{name: primary, queues: [orders]}",
 	"compress":     "{min_bytes: 1KiB}",

@@ -22,6 +22,7 @@ func (d *decoder) validate(c *Config) {
 	}
 	d.checkListen(&c.Listen)
 	d.checkDashboard(c)
+	d.checkOutbox(c)
 	d.checkNames("queues", len(c.Queues), func(i int) string { return c.Queues[i].Name })
 	d.checkNames("capsules", len(c.Capsules), func(i int) string { return c.Capsules[i].Name })
 	d.checkCapsules(c) // runs before checkQueue, because it can set a queue's single_active_consumer

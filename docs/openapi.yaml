@@ -1557,6 +1557,18 @@ components:
         problems: {type: array, items: {$ref: "#/components/schemas/Problem"}, description: why queues cannot serve}
         durability: {type: array, items: {$ref: "#/components/schemas/Durability"}, description: "what a power cut can lose; without the queues whose streams the agent has not seen"}
         subscriptions: {type: array, items: {$ref: "#/components/schemas/Subscription"}, description: "one for each queue that subscribes to events"}
+        outbox: {$ref: "#/components/schemas/OutboxStatus"}
+    OutboxStatus:
+      type: object
+      description: the agent's relay and its table; absent without the setting outbox
+      required: [working, oldest_age_seconds, relayed]
+      properties:
+        working: {type: boolean, description: "the relay can use the database, even if another relay has its turn"}
+        error: {type: string, description: why it is not working; absent until its first attempt has ended}
+        rows: {type: integer, format: int64, description: "rows that are not jobs yet, as of a few seconds ago; absent while the table cannot be read"}
+        rows_estimated: {type: boolean, description: "beyond 10,000, rows is PostgreSQL's estimate"}
+        oldest_age_seconds: {type: number, description: "0 if no row waits, or if rows is absent"}
+        relayed: {type: integer, format: int64, description: rows that this agent has published since it started}
     Durability:
       type: object
       description: queues that are stored alike

@@ -19,6 +19,20 @@ type AgentStatus struct {
 	Durability []Durability `json:"durability,omitempty"`
 	// Subscriptions has an entry for each queue that subscribes to events.
 	Subscriptions []Subscription `json:"subscriptions,omitempty"`
+	// Outbox is nil unless the agent relays the rows of an outbox.
+	Outbox *OutboxStatus `json:"outbox,omitempty"`
+}
+
+// OutboxStatus describes the agent's relay, and the table from which it takes rows.
+type OutboxStatus struct {
+	// Working is true while the relay can use the database. That includes the time in which another relay has its turn.
+	Working bool   `json:"working"`
+	Error   string `json:"error,omitempty"` // why the relay is not working; "" until its first attempt has ended
+	// Rows counts the rows that are not jobs yet, as of a few seconds ago. It is nil while the table cannot be read.
+	Rows             *int64  `json:"rows,omitempty"`
+	RowsEstimated    bool    `json:"rows_estimated,omitempty"` // beyond 10,000, Rows is PostgreSQL's estimate
+	OldestAgeSeconds float64 `json:"oldest_age_seconds"`       // 0 if no row waits, or if Rows is nil
+	Relayed          uint64  `json:"relayed"`                  // rows that this agent has published since it started
 }
 
 // Durability describes which data a power cut can lose, for a group of queues with the same storage settings.

@@ -91,6 +91,19 @@ func (m *Metrics) collectCounts(out sink) {
 	out.add(sessions, float64(b.Sessions))
 }
 
+// collectOutbox sends the metrics of the agent's relay, unless o is nil.
+func collectOutbox(out sink, o *api.OutboxStatus) {
+	if o == nil {
+		return
+	}
+	out.flag(outboxWorking, o.Working)
+	out.count(outboxRelayed, o.Relayed)
+	if o.Rows != nil {
+		out.add(outboxRows, float64(*o.Rows))
+		out.add(outboxAge, o.OldestAgeSeconds)
+	}
+}
+
 func (m *Metrics) collectAgent(out sink) {
 	out.add(info, 1, m.o.Version)
 	out.flag(readiness, m.o.Source.Ready() == nil)
@@ -100,6 +113,7 @@ func (m *Metrics) collectAgent(out sink) {
 	out.flag(draining, s.State == api.StateDraining)
 	out.add(warnings, float64(len(s.Warnings)))
 	m.collectHealth(out, s.Problems)
+	collectOutbox(out, s.Outbox)
 	isPaused := map[string]bool{}
 	for _, c := range foldAdHoc(s.Capsules) {
 		out.add(concurrency, float64(c.Concurrency), c.Name)

@@ -40,6 +40,7 @@ func (f *fake) Status() *api.AgentStatus {
 		Capsules: []api.CapsuleStatus{{Name: "main", Concurrency: 10, Credit: 4, InFlight: 2, Queues: []api.CapsuleQueue{
 			{Name: "jobs", Lease: api.LeaseStandby, LeaseHolder: "other/main", Fence: 1_790_000_000_000_007},
 		}}},
+		Outbox:   &api.OutboxStatus{Working: true, Rows: new(int64(4)), OldestAgeSeconds: 1.5, Relayed: 7},
 		Problems: []api.Problem{{Queue: "jobs", Reason: "no_leader"}},
 		Peers:    []api.Peer{{Agent: "other", Capsule: "main", Queues: []string{"jobs", "elsewhere"}}},
 	}

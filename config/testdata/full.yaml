@@ -20,6 +20,7 @@ coordination: {bucket: team, heartbeat_interval: 1s, stale_after: 5s, lease_ttl:
 log: {level: debug, format: text}
 metrics: {top_keys: 20}
 readiness: {broker: false}
+outbox: {url: env:DATABASE_URL}
 queues:
   - name: critical
     priority_levels: [high, medium, low]

@@ -35,6 +35,11 @@ credentials:
   # A Secret with the key proxy-secret, for a dashboard behind a sign-in proxy. It sets config.dashboard.proxy_secret.
   dashboard: ""
 
+# A Secret with the URL of your PostgreSQL database. If you name one, the agents turn the rows of its outbox into jobs.
+outbox:
+  secret: ""
+  key: DATABASE_URL
+
 image:
   repository: fairlead
   tag: ""          # the chart's version

@@ -176,6 +176,28 @@ tests:
         alertname: FairleadReloadRefused
         exp_alerts:
           - {exp_labels: {severity: "warning", job: "fairlead", instance: "a:9464", result: "refused"}, exp_annotations: {summary: 'The agent at a:9464 refused its new configuration and still uses the old one', runbook_url: 'https://github.com/fairlead/fairlead/blob/main/docs/operations.md#fairleadreloadrefused'}}
+  - name: FairleadOutboxFails
+    interval: 1m
+    input_series:
+      - {series: 'fairlead_outbox_working{job="fairlead",instance="a:9464"}', values: '1x3 0x60'}
+      - {series: 'fairlead_outbox_working{job="fairlead",instance="b:9464"}', values: '1x3 0x3 1x60'}
+    alert_rule_test:
+      - {eval_time: 8m, alertname: FairleadOutboxFails, exp_alerts: []}
+      - eval_time: 10m
+        alertname: FairleadOutboxFails
+        exp_alerts:
+          - {exp_labels: {severity: "critical", job: "fairlead", instance: "a:9464"}, exp_annotations: {summary: 'The agent at a:9464 cannot use the database of its outbox', runbook_url: 'https://github.com/fairlead/fairlead/blob/main/docs/operations.md#fairleadoutboxfails'}}
+  - name: FairleadOutboxStuck
+    interval: 1m
+    input_series:
+      - {series: 'fairlead_outbox_oldest_age_seconds{job="fairlead",instance="a:9464"}', values: '0+60x60'}
+      - {series: 'fairlead_outbox_oldest_age_seconds{job="fairlead",instance="b:9464"}', values: '0+60x60'}
+    alert_rule_test:
+      - {eval_time: 5m, alertname: FairleadOutboxStuck, exp_alerts: []}
+      - eval_time: 7m
+        alertname: FairleadOutboxStuck
+        exp_alerts:
+          - {exp_labels: {severity: "warning", job: "fairlead"}, exp_annotations: {summary: 'A row of the outbox has waited 7m 0s to become a job', runbook_url: 'https://github.com/fairlead/fairlead/blob/main/docs/operations.md#fairleadoutboxstuck'}}
   - name: FairleadSamplesFail
     interval: 1m
     input_series:

@@ -59,6 +59,21 @@ groups:
         annotations:
           summary: The agent at {{ $labels.instance }} refused its new configuration and still uses the old one
           runbook_url: https://github.com/fairlead/fairlead/blob/main/docs/operations.md#fairleadreloadrefused
+      - alert: FairleadOutboxFails
+        expr: fairlead_outbox_working == 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: The agent at {{ $labels.instance }} cannot use the database of its outbox
+          runbook_url: https://github.com/fairlead/fairlead/blob/main/docs/operations.md#fairleadoutboxfails
+      - alert: FairleadOutboxStuck
+        # Every agent measures the same table.
+        expr: max by (job, namespace) (fairlead_outbox_oldest_age_seconds) >= 300
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: A row of the outbox has waited {{ $value | humanizeDuration }} to become a job
+          runbook_url: https://github.com/fairlead/fairlead/blob/main/docs/operations.md#fairleadoutboxstuck
       - alert: FairleadSamplesFail
         expr: increase(fairlead_sample_failures_total[10m]) > 3 and on (job, instance) fairlead_broker_connected == 1
         for: 10m

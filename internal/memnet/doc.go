@@ -1,4 +1,4 @@
-// Package memnet provides in-memory connections for tests in virtual time.
+// Package memnet provides in-memory connections for tests in virtual time, and for the agent's own relay.
 //
 // In a testing/synctest bubble, time stands still while a goroutine waits on a real socket. It advances while one waits on these
 // connections. Unlike those of net.Pipe, they have a buffer, so a write does not wait for the peer to read.

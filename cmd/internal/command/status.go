@@ -70,6 +70,9 @@ func printStatus(w io.Writer, s statusWithAdvice) {
 	for i := range s.Subscriptions {
 		t.row("events", s.Subscriptions[i].Queue+": "+subscriptionLine(&s.Subscriptions[i]))
 	}
+	if s.Outbox != nil {
+		t.row("outbox", outboxLine(s.Outbox))
+	}
 	for _, warning := range warningsOf(s.AgentStatus) {
 		t.row("warning", warning)
 	}

@@ -9,6 +9,12 @@
 {{- else if ($config.dashboard).user_header -}}
   {{- fail "config.dashboard.user_header needs credentials.dashboard, which keeps the proxy's secret out of the ConfigMap" -}}
 {{- end -}}
+{{- if (.Values.outbox).secret -}}
+  {{- if $config.outbox }}{{ fail "outbox.secret sets config.outbox: remove config.outbox" }}{{ end -}}
+  {{- $_ := set $config "outbox" (dict "url" "env:OUTBOX_URL") -}}
+{{- else if $config.outbox -}}
+  {{- fail "set outbox.secret instead of config.outbox, which keeps the database's URL out of the ConfigMap" -}}
+{{- end -}}
 {{- toYaml $config -}}
 {{- end -}}
 
@@ -38,6 +44,10 @@ env:
   {{- with .Values.credentials.dashboard }}
   - name: DASHBOARD_PROXY_SECRET
     valueFrom: {secretKeyRef: {name: {{ quote . }}, key: proxy-secret}}
+  {{- end }}
+  {{- with (.Values.outbox).secret }}
+  - name: OUTBOX_URL
+    valueFrom: {secretKeyRef: {name: {{ quote . }}, key: {{ quote ($.Values.outbox.key | default "DATABASE_URL") }}}}
   {{- end }}
   {{- include "fairlead.memoryEnv" . | nindent 2 }}
 ports:

@@ -125,3 +125,22 @@ func TestOnlyAgentsGetTheProxySecret(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyAgentsGetTheURLOfTheOutbox(t *testing.T) {
+	objects := rendered(t, allPods, "outbox: {secret: orders-db, key: uri}")
+	if file := find[*corev1.ConfigMap](t, objects).Data["fairlead.yaml"]; !strings.Contains(file, "outbox:\n  url: env:OUTBOX_URL") {
+		t.Errorf("the configuration does not name the variable:\n%s", file)
+	}
+	isURL := func(v corev1.EnvVar) bool {
+		return v.Name == "OUTBOX_URL" && v.ValueFrom.SecretKeyRef.Name == "orders-db" && v.ValueFrom.SecretKeyRef.Key == "uri"
+	}
+	for _, o := range objects {
+		if pod := podOf(o); pod != nil {
+			for _, c := range slices.Concat(pod.Spec.InitContainers, pod.Spec.Containers) {
+				if slices.ContainsFunc(c.Env, isURL) == (c.Name == "worker" || c.Name == "setup") {
+					t.Errorf("container %s has the variables %v", c.Name, c.Env)
+				}
+			}
+		}
+	}
+}

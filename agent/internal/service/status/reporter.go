@@ -33,6 +33,9 @@ type Reporter struct {
 	// combines those statistics with the queues' job counts.
 	Ledger    overview.Ledger
 	Overviews *overview.Watcher
+	// Outbox returns the status of the agent's relay, and its warnings. It is nil without a relay. Set it only before the
+	// agent serves.
+	Outbox func() (*api.OutboxStatus, []string)
 
 	node            *node.Node
 	reconciler      *provision.Reconciler
@@ -73,6 +76,10 @@ func (rep *Reporter) CachedStatus() *api.AgentStatus {
 	s.Problems = rep.node.AllProblems()
 	s.Warnings = append(node.ProblemWarnings(s.Problems), s.Warnings...) // a queue that cannot serve matters most
 	rep.emitter.DescribeSubscriptions(s)
+	if rep.Outbox != nil {
+		outbox, warnings := rep.Outbox()
+		s.Outbox, s.Warnings = outbox, append(s.Warnings, warnings...)
+	}
 	configured := rep.node.Settings().Capsules
 	r := rep.node.Roster() // read after the settings, so that it has all of their capsules
 	for _, cc := range slices.Concat(configured, r.AdHoc()) {
