@@ -11,7 +11,7 @@ import (
 )
 
 // tabLanguages maps the titles of the tabs in a page that is read per tab to the value of $language.
-var tabLanguages = map[string]string{"Python": "python", "TypeScript": "ts", "Go": "go"}
+var tabLanguages = map[string]string{"Python": "python", "TypeScript": "ts", "Go": "go", "Ruby": "ruby"}
 
 // readings returns the page as each of its readers sees it: once, or once for each title that its tabs have.
 func readings(p *page) ([]*page, error) {
@@ -64,6 +64,6 @@ func TestAReadingSkipsTheOtherTab(t *testing.T) {
 	}
 	harness.Equal(t, "what is typed", typed(text), "language=python python3 both language=ts node both")
 	harness.Equal(t, "with a tab for Go", typed(text+tab("Go", "vet")), "language=go both vet language=python python3 both language=ts node both")
-	harness.Equal(t, "with an unknown tab", typed(text+tab("Ruby", "ruby")), "p:22: no reading runs the tab Ruby")
+	harness.Equal(t, "with an unknown tab", typed(text+tab("Rust", "cargo")), "p:22: no reading runs the tab Rust")
 	harness.Equal(t, "without tabs", typed("<!-- doc: read per tab -->\n```sh\nboth\n```\n"), "p is read per tab, but has no tabs")
 }

@@ -30,8 +30,8 @@ import (
 //	<!-- doc: file NAME -->          the next block is the text of this file: it is written into the folder
 //	<!-- doc: schema NAME -->        the next block is JSON of this schema of docs/openapi.yaml
 //	<!-- doc: given NAME -->         the page needs NAME; the test decides what it is
-//	<!-- doc: read per tab -->       the page has tabs for Python, TypeScript or Go, and is read once for each. A reading skips
-//	                                 the blocks in the other tabs. In hidden blocks, $language is python, ts or go
+//	<!-- doc: read per tab -->       the page has tabs for Python, TypeScript, Go or Ruby, and is read once for each. A reading
+//	                                 skips the blocks in the other tabs. In hidden blocks, $language is python, ts, go or ruby
 //	<!-- doc: not run: REASON -->    the next block, and its output, are for reading only
 //	<!-- doc: example NAME -->       the next four blocks are one example in Python, TypeScript, Go and Ruby
 //	<!-- doc: each

@@ -35,7 +35,7 @@ func givenSentry(t *testing.T) []string {
 	return []string{`"$SENTRY_PYTHON"`, "env PYTHONPATH=$REPOSITORY/clients/python PYTHONDONTWRITEBYTECODE=1 '" + python + "'"}
 }
 
-// givenPostgres starts a server, and returns what a page's address of it, and its commands that need psycopg2, become.
+// givenPostgres starts a server, and returns what a page's address of it becomes.
 func givenPostgres(t *testing.T) []string {
 	t.Helper()
 	initdb, err := exec.LookPath("initdb")
@@ -43,15 +43,6 @@ func givenPostgres(t *testing.T) []string {
 		initdb = found[0]
 	} else if err != nil {
 		harness.SkipUnlessCI(t, "PostgreSQL is missing: run .ci/hosts")
-	}
-	python := ""
-	for _, candidate := range []string{"/usr/bin/python3", "python3"} { // the system's packages are not for every python3
-		if path, err := exec.LookPath(candidate); err == nil && exec.Command(path, "-c", "import psycopg2").Run() == nil {
-			python = path
-		}
-	}
-	if python == "" {
-		harness.SkipUnlessCI(t, "no Python has psycopg2: run .ci/hosts")
 	}
 	dir := harness.TempDir(t)
 	var owner *syscall.Credential
@@ -76,11 +67,19 @@ func givenPostgres(t *testing.T) []string {
 		server.Wait(harness.Timeout)
 	})
 	harness.Eventually(t, "PostgreSQL is ready", harness.Timeout, func() bool { return tool("pg_isready", "-h", dir, "-U", "app", "-d", "postgres").Run() == nil })
-	return []string{
-		"postgresql://localhost/shop", "'postgresql://app@/postgres?host=" + dir + "'",
-		"pip install psycopg2-binary", ":",
-		"python3 relay.py", python + " relay.py",
+	// Active Record cannot read a socket's folder from a URL, but every driver reads these variables.
+	return []string{"export DATABASE_URL=postgresql://localhost/shop", "export DATABASE_URL=postgresql:///postgres PGUSER=app PGHOST='" + dir + "'"}
+}
+
+// givenDrivers checks that each language has its driver for PostgreSQL, and returns what a page's commands that need Python's become.
+func givenDrivers(t *testing.T) []string {
+	t.Helper()
+	needGems(t, "activerecord", "pg")
+	python := os.Getenv("FRAMEWORKS_PYTHON")
+	if _, err := os.Stat("../../clients/node/node_modules/pg"); err != nil || python == "" {
+		harness.SkipUnlessCI(t, "a driver is missing: run npm install in clients/node, and export FRAMEWORKS_PYTHON=$(.ci/frameworks)")
 	}
+	return []string{"python3 ", "'" + python + "' -B "}
 }
 
 // isLongPage reports whether a page is left to the long run. The quick run types in only a few pages that need no further tools.

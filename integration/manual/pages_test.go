@@ -126,6 +126,8 @@ func read(t *testing.T, p *page) {
 			replaced = append(replaced, givenFramework(t, given)...)
 		case "postgres":
 			replaced = append(replaced, givenPostgres(t)...)
+		case "drivers":
+			replaced = append(replaced, givenDrivers(t)...)
 		case "flask":
 			if _, err := exec.LookPath("flask"); err != nil {
 				harness.SkipUnlessCI(t, err.Error())

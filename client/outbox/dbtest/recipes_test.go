@@ -76,7 +76,7 @@ func TestTheOlderGoRelayWorksBesideThisOne(t *testing.T) {
 	expectEveryOption(t, a, "17")
 }
 
-func TestThePythonRelayPublishesTheRowsOfThePackage(t *testing.T) {
+func TestTheCopiedPythonRelayPublishesOnlyPlainRows(t *testing.T) {
 	t.Parallel()
 	python := ""
 	for _, candidate := range []string{"/usr/bin/python3", "python3"} {
@@ -91,12 +91,25 @@ func TestThePythonRelayPublishesTheRowsOfThePackage(t *testing.T) {
 	d.commit(outbox.NewJob("mail", everyOption()),
 		outbox.NewJob("reports", client.Message{Data: []byte("1"), ID: "x", Replace: "true", Delay: time.Hour, Cost: client.ZeroCost}),
 		outbox.NewJob("reports", client.Message{Data: []byte("2"), At: time.Now().Add(time.Hour)}))
-	cmd := exec.Command(python, "-B", "-c", fileOfThePage(t, "relay.py"))
+	writeAdapterRows(t, d, a)
+	cmd := exec.Command(python, "-B", "testdata/copied_relay.py")
 	cmd.Env = append(os.Environ(), "PYTHONPATH="+repository+"/clients/python", "DATABASE_URL="+d.source, "FAIRLEAD_SOCKET=unix://"+a.Socket())
 	testbinary.Start(t, "relay.py", cmd)
-	d.awaitRows(0)
+	d.awaitRows(3)
+	expect.Equal(t, "the rows that it has left", d.text("select count(*) from outbox where options ? 'data_base64'"), "3")
+	expect.Equal(t, "the jobs of mail", len(a.jobs("mail")), 1)
 	expectEveryOption(t, a, "17")
 	expect.Equal(t, "the delayed jobs", states(a.jobs("reports")), []api.JobState{api.JobDelayed, api.JobDelayed})
+}
+
+func TestTheCopiedGoRelayLeavesAClientsRow(t *testing.T) {
+	t.Parallel()
+	d, a := newDatabase(t, outbox.Postgres), startAgent(t)
+	writeAdapterRows(t, d, a)
+	for range 3 {
+		check(t, relayOneRow(t.Context(), d.DB, a.Client, func() {}))
+	}
+	expect.Equal(t, "rows and jobs", []int{int(d.stats().Rows), len(a.jobs("mail"))}, []int{3, 0})
 }
 
 func states(jobs []api.Job) (states []api.JobState) {
