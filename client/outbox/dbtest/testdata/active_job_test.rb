@@ -80,6 +80,7 @@ class OutboxCase < Minitest::Test
       c.plan = c.socket = c.outbox_schema = nil
       c.logger = Log.new
     end
+    eventually("the rows of earlier tests are deleted") { rows.empty? }
   end
 
   def connection = ActiveRecord::Base.connection

@@ -58,6 +58,7 @@ class Case(unittest.TestCase):
 
     def setUp(self):
         self.account = self._testMethodName
+        self.until(lambda: not rows(), "the rows of earlier tests are deleted")
 
     def spawn(self, *arguments):
         process = subprocess.Popen([sys.executable, "-m", *arguments])
