@@ -69,10 +69,11 @@ FAIRLEAD := $(or $(FAIRLEAD_BINARY),go run ./cmd/agent)
 bench: ## throughput and latency, side by side: FAIRLEAD_BINARY=file
 	$(FAIRLEAD) bench
 
-CLOUD_CASES := ^Ping|^Publish/.*(batch=1000|serial)|^Deliver/.*((leader|other)(/history)?|burst)$$
-bench-cloud: ## speed with 2 ms syncs, 0.5 ms round trips, and one or three replicas, as a table: ROUNDS=n BASELINE=binary SAMPLES=n CASES=regexp
-	@$(FAIRLEAD) bench --sync-time 2ms --rtt 0.5ms --messages 10000 --samples '$(or $(SAMPLES),50)' --rounds '$(or $(ROUNDS),1)' \
-		--run '$(or $(value CASES),$(CLOUD_CASES))' $(if $(BASELINE),--baseline '$(BASELINE)') -o table
+CLOUD_CASES := ^Ping|^Publish/.*(batch=1000|serial)|^Deliver/.*((leader|other)(/history)?|burst)$$|^App/(replicas=3/)?(varied(/output|/limit)?|empty=64(/full-history)?|idle)$$
+bench-cloud: ## speed with 2 ms syncs, 0.5 ms round trips, and one or three replicas, as a table: ROUNDS=n BASELINE=binary RELEASE=commit SAMPLES=n CASES=regexp
+	@$(if $(RELEASE),old=$$(integration/peers/build-release '$(RELEASE)') &&) $(FAIRLEAD) bench --apps --sync-time 2ms --rtt 0.5ms --messages 10000 --samples '$(or $(SAMPLES),50)' --rounds '$(or $(ROUNDS),1)' \
+		--run '$(or $(value CASES),$(CLOUD_CASES))' $(if $(BASELINE),--baseline '$(BASELINE)') -o table \
+		$(if $(RELEASE),--baseline "$$old/bin/fairlead" --baseline-worker "$$old/bin/goworker")
 
 peers: ## speed beside BullMQ and Celery on Redis, as a table: JOBS=n ROUNDS=n BASELINE=binary ONLY=node|python FAIRLEAD_BINARY=file
 	@./integration/peers/run $(if $(FAIRLEAD_BINARY),--agent '$(FAIRLEAD_BINARY)') $(if $(JOBS),--jobs '$(JOBS)') $(if $(ROUNDS),--rounds '$(ROUNDS)') $(if $(BASELINE),--baseline '$(BASELINE)') $(if $(ONLY),--only '$(ONLY)')

@@ -73,3 +73,13 @@ func TestBenchProfilesAndReports(t *testing.T) {
 	wantBenchOutput(t, "--profile nope", 2, "--list")
 	wantBenchOutput(t, "--agents 0", 2, "1 or more")
 }
+
+// A case with a held job fails unless the agent names the rule that holds it.
+func TestBenchOfApps(t *testing.T) {
+	harness.Slow(t)
+	harness.Parallel(t)
+	wantBenchOutput(t, "--apps --messages 400 --samples 5 --run ^App/(varied|idle)", 0,
+		"App/varied/full-history", "App/varied/limit", "App/varied/lock", "App/varied/slow-start", "App/idle", "of-varied", "idle-ns", "cpu-ns")
+	wantBenchOutput(t, "--run ^App", 2, "add --apps")
+	wantBenchOutput(t, "--apps --baseline-worker "+harness.Fairlead, 2, "needs --baseline")
+}

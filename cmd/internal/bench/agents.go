@@ -22,10 +22,10 @@ nats: {url: %q, prefix: %s}
 log: {level: error, format: text}
 listen: {socket: %[3]s/agent.sock, admin_socket: %[3]s/admin.sock, probes_http: %[4]q, dashboard_http: ""}
 coordination: {bucket: %[2]s, lead: %[5]t}
-queues: [%[6]s]
-capsules: [{name: default, queues: [%[7]s], concurrency: %[8]d}]
-`
-	// queueTemplate is the format string for one queue in configTemplate.
+%[6]s`
+	// queuesTemplate is the format string for the queues in configTemplate, unless the case uses init's.
+	queuesTemplate = "queues: [%s]\ncapsules: [{name: default, queues: [%s], concurrency: %d}]\n"
+	// queueTemplate is the format string for one queue in queuesTemplate.
 	queueTemplate = "{name: %s, priority_levels: 3, fair_share: %s, storage: {replicas: %d}, %s}"
 )
 
@@ -38,7 +38,22 @@ type agentSetup struct {
 }
 
 // writeConfig writes a configuration file for an agent of case c into a.dir, and returns the file's path.
-func (c Case) writeConfig(a agentSetup) (string, error) {
+func (o *Options) writeConfig(c Case, a agentSetup) (path string, err error) {
+	queues := c.queueSettings()
+	if c.app != nil {
+		if queues, err = o.initQueues(c); err != nil {
+			return "", err
+		}
+	}
+	path = filepath.Join(a.dir, "fairlead.yaml")
+	if err := os.WriteFile(path, fmt.Appendf(nil, configTemplate, a.url, a.prefix, a.dir, a.probes, a.lead, queues), 0o600); err != nil {
+		return "", fmt.Errorf("bench: %w", err)
+	}
+	return path, nil
+}
+
+// queueSettings returns the queues of case c and their capsule, as sections of a configuration.
+func (c Case) queueSettings() string {
 	settings := c.settings
 	if c.history {
 		settings = "history: 24h, " + settings
@@ -55,17 +70,12 @@ func (c Case) writeConfig(a agentSetup) (string, error) {
 	if c.allSlots {
 		concurrency = cmp.Or(c.handlers, handlers)
 	}
-	path := filepath.Join(a.dir, "fairlead.yaml")
-	text := fmt.Appendf(nil, configTemplate, a.url, a.prefix, a.dir, a.probes, a.lead, strings.Join(queues, ", "), strings.Join(names, ", "), concurrency)
-	if err := os.WriteFile(path, text, 0o600); err != nil {
-		return "", fmt.Errorf("bench: %w", err)
-	}
-	return path, nil
+	return fmt.Sprintf(queuesTemplate, strings.Join(queues, ", "), strings.Join(names, ", "), concurrency)
 }
 
 // startAgent starts an agent process for case c. It does not wait for the agent to become ready.
 func (b *bench) startAgent(c Case, a agentSetup) (stop func(), err error) {
-	path, err := c.writeConfig(a)
+	path, err := b.writeConfig(c, a)
 	if err != nil {
 		return nil, err
 	}

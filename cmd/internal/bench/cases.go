@@ -4,6 +4,7 @@ import (
 	"context"
 	"regexp"
 	"slices"
+	"strings"
 )
 
 // Case describes one benchmark: what it measures, and the workload and queue settings that it uses.
@@ -38,6 +39,14 @@ type Case struct {
 	leaderOnly        bool   // only the queue's leader has handlers
 	nonLeader         bool   // the app uses an agent that does not lead the queue
 	replicas          int    // stream replicas; 0 means 1
+
+	app       *appLoad // nil unless the case is one of AppCases; handlers is then the number of each worker
+	oldClient bool     // the workers have the baseline's client
+}
+
+// baselineName returns the name of the case that measures the baseline for c.
+func (c Case) baselineName() string {
+	return strings.TrimSuffix(c.Name, oldClientSuffix) + baselineSuffix
 }
 
 const (
@@ -110,17 +119,19 @@ var Cases = []Case{
 	{Name: "Start/queues=50", Description: "the time until an agent with 50 queues is ready", measure: (*bench).measureStarts, compareWith: "Start/queues=5", queues: 50},
 }
 
-// WithBaseline returns cases with a copy inserted before each case. The copy runs its agents from the baseline binary.
+// WithBaseline returns o.Cases with a copy inserted before each case. The copy runs its agents from the baseline binary.
+// If o.BaselineWorker is set, the copy of an app's case also uses that worker, and a second copy runs that worker with
+// the current agents.
 //
 // Early releases support neither a history nor sharing by time. For a case that uses either, WithBaseline writes its
-// configuration into dir, and adds the copy only if accepts reports that the baseline can load that file. Cases without
+// configuration into o.Dir, and adds the copy only if accepts reports that the baseline can load that file. Cases without
 // an agent get no copy. Neither do cases with locks, because no setting reveals whether a binary supports locks.
-func WithBaseline(cases []Case, dir string, accepts func(c Case, path string) bool) ([]Case, error) {
+func (o *Options) WithBaseline(accepts func(c Case, path string) bool) ([]Case, error) {
 	var all []Case
-	for _, c := range cases {
+	for _, c := range o.Cases {
 		paired := !c.noAgent && !c.locks
-		if paired && (c.history || c.share != "") {
-			path, err := c.writeConfig(agentSetup{url: "nats://127.0.0.1", prefix: newPrefix(), dir: dir, lead: true})
+		if paired && (c.history || c.share != "" || c.app != nil) {
+			path, err := o.writeConfig(c, agentSetup{url: "nats://127.0.0.1", prefix: newPrefix(), dir: o.Dir, lead: true})
 			if err != nil {
 				return nil, err
 			}
@@ -129,7 +140,13 @@ func WithBaseline(cases []Case, dir string, accepts func(c Case, path string) bo
 		if paired {
 			baseline := c
 			baseline.Name, baseline.compareWith, baseline.baseline = c.Name+baselineSuffix, "", true
+			baseline.oldClient = c.app != nil && o.BaselineWorker != nil
 			all = append(all, baseline)
+			if baseline.oldClient {
+				mixed := baseline
+				mixed.Name, mixed.baseline = c.Name+oldClientSuffix, false
+				all = append(all, mixed)
+			}
 		}
 		all = append(all, c)
 	}

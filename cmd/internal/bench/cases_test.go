@@ -47,7 +47,7 @@ func TestEveryCaseHasTheConfigurationThatItsNameSays(t *testing.T) {
 			t.Errorf("%s is listed twice, or before %q", c.Name, c.compareWith)
 		}
 		earlier = append(earlier, c.Name)
-		path, err := c.writeConfig(agentSetup{url: "nats://127.0.0.1:1", prefix: newPrefix(), dir: t.TempDir()})
+		path, err := new(Options).writeConfig(c, agentSetup{url: "nats://127.0.0.1:1", prefix: newPrefix(), dir: t.TempDir()})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -72,7 +72,8 @@ func TestABaselineGetsTheCasesThatItAccepts(t *testing.T) {
 		true:  {"Deliver/leader/baseline", "Deliver/leader/history/baseline"},
 		false: {"Deliver/leader/baseline"},
 	} {
-		all, err := WithBaseline(cases, t.TempDir(), func(Case, string) bool { return accepted })
+		o := Options{Cases: cases, Dir: t.TempDir()}
+		all, err := o.WithBaseline(func(Case, string) bool { return accepted })
 		if err != nil {
 			t.Fatal(err)
 		}

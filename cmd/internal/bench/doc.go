@@ -4,6 +4,9 @@
 // [Cases] lists the measurements. A job has 256 bytes unless its case says otherwise. Handlers do no work, and every ack is
 // confirmed. A [Result] prints as a line of Go's benchmark format, so benchstat can summarise a run or compare two runs.
 //
+// [AppCases] measure what users run: the queue from init, and workers that are separate processes, some with handlers that
+// take time. They also report how long a slot is idle between two jobs, and the CPU time of a job.
+//
 //	this process: publishers and handlers ──► agent ──► nats-server, one or three
 //	                        └──────────── plain ──────────┘
 //

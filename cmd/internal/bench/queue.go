@@ -29,13 +29,18 @@ func (b *bench) measureQueue(ctx context.Context, c Case) (r Result, err error) 
 		if err != nil {
 			return err
 		}
-		q, err := apps[0].Queue(ctx, defaultName, 1)
-		if want := uint64(c.flood + b.Messages - r.N); err == nil && q.Waiting+q.InFlight != want {
-			return fmt.Errorf("%w: at the end, %d jobs are waiting and %d are in flight, but the total should be %d", ErrCount, q.Waiting, q.InFlight, want)
-		}
-		return err
+		return checkLeft(ctx, apps[0], c.flood+b.Messages-r.N)
 	})
 	return r, err
+}
+
+// checkLeft returns ErrCount unless the queue has want unfinished jobs.
+func checkLeft(ctx context.Context, app *client.Client, want int) error {
+	q, err := app.Queue(ctx, defaultName, 1)
+	if err == nil && q.Waiting+q.InFlight != uint64(want) {
+		return fmt.Errorf("%w: at the end, %d jobs are waiting and %d are in flight, but the total should be %d", ErrCount, q.Waiting, q.InFlight, want)
+	}
+	return err
 }
 
 // work runs the handlers of case c on the clients in apps until ctx ends. Each handler calls done for every job.
@@ -104,6 +109,11 @@ func (b *bench) publish(ctx context.Context, app *client.Client, c Case, n int) 
 		}
 		_ = pipe.CloseWithError(out.Flush())
 	}()
+	return storeBatch(ctx, app, in, c.flood+n)
+}
+
+// storeBatch publishes the n jobs of in with one request, and fails unless all are stored.
+func storeBatch(ctx context.Context, app *client.Client, in io.Reader, n int) error {
 	confirmed := 0
 	err := app.PublishBatch(ctx, defaultName, in, func(line client.BatchLine) error {
 		if line.Result.Error != nil {
@@ -112,8 +122,8 @@ func (b *bench) publish(ctx context.Context, app *client.Client, c Case, n int) 
 		confirmed++
 		return nil
 	})
-	if err == nil && confirmed != c.flood+n {
-		return fmt.Errorf("%w: %d of %d were stored", ErrCount, confirmed, c.flood+n)
+	if err == nil && confirmed != n {
+		return fmt.Errorf("%w: %d of %d were stored", ErrCount, confirmed, n)
 	}
 	return err
 }

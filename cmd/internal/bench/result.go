@@ -31,7 +31,7 @@ const (
 
 // higherIsBetterUnits lists the units in which a higher value is better. Unless it is told otherwise, benchstat assumes
 // that lower is better.
-var higherIsBetterUnits = []string{"msg/s", "of-plain", "of-tenants=10", "of-tenants=10000", "of-handlers=64", "of-handlers=512", "of-async", "of-batch", "of-baseline"}
+var higherIsBetterUnits = []string{"msg/s", "of-plain", "of-tenants=10", "of-tenants=10000", "of-handlers=64", "of-handlers=512", "of-async", "of-batch", "of-baseline", "of-varied", "of-empty=64"}
 
 // WriteHeader writes the header lines of Go's benchmark format: the platform, and the units in which higher is better.
 // If disk.Sync is set, it adds the sync settings, so that benchstat keeps runs with different settings apart.

@@ -33,12 +33,16 @@ type Options struct {
 	Dir string // an empty folder for sockets and servers
 	// Start starts the fairlead binary with args as a separate process. The returned function stops that process.
 	Start func(args ...string) (stop func(), err error)
-	// StartBaseline is like Start, but runs the baseline binary. See [WithBaseline].
+	// StartBaseline is like Start, but runs the baseline binary. See [Options.WithBaseline].
 	StartBaseline func(args ...string) (stop func(), err error)
 	// StartServer is like Start, but is used for NATS servers. If SyncTime is set, it must run them under [SlowSyncs].
 	StartServer func(args ...string) (stop func(), err error)
 	RTT         time.Duration // delay added to each round trip to and between the run's own servers
 	Disk                      // sync settings of the run's own servers
+
+	InitFile       string // the file that init writes; AppCases use its queue
+	Worker         Worker // runs a worker of AppCases
+	BaselineWorker Worker // like Worker, but with the baseline's client; nil if there is none
 
 	Cases    []Case // what to measure; see Match
 	Messages int    // jobs per case; at least 2
@@ -57,12 +61,13 @@ type bench struct {
 	servers map[int]*servers   // keyed by cluster size
 	rates   map[string]float64 // the latest rate of each case, by name
 	medians map[string]float64 // the latest median time of each case, by name
+	cpu     map[string]float64 // the latest CPU time per job of each case, by name
 }
 
 // Run measures every case in o.Cases, o.Rounds times. Each round runs all cases, so that noise on the machine affects
 // them alike. Run deletes the streams that it created, even if it fails.
 func Run(ctx context.Context, o Options) error {
-	b := &bench{Options: o, servers: map[int]*servers{}, rates: map[string]float64{}, medians: map[string]float64{}}
+	b := &bench{Options: o, servers: map[int]*servers{}, rates: map[string]float64{}, medians: map[string]float64{}, cpu: map[string]float64{}}
 	defer func() {
 		for _, s := range b.servers {
 			s.stop()
@@ -132,7 +137,7 @@ func (b *bench) recordLatencies(c Case, all []time.Duration) Result {
 // that were not measured.
 func (c Case) ratios(figures map[string]float64, unitPrefix string) []Value {
 	var all []Value
-	for _, other := range []string{c.compareWith, c.syncedWith, c.Name + baselineSuffix} {
+	for _, other := range []string{c.compareWith, c.syncedWith, c.baselineName()} {
 		if figures[other] > 0 {
 			all = append(all, Value{figures[c.Name] / figures[other], unitPrefix + path.Base(other)})
 		}

@@ -19,6 +19,7 @@ func addBenchSelection(command *cobra.Command) func(externalServer bool) ([]benc
 	flags := command.Flags()
 	var shape bench.ProfileParams
 	run := flags.String("run", "", "measure only the cases whose names match this regular expression")
+	apps := flags.Bool("apps", false, "add the App cases, which use the queue from init and need 4 GiB of storage on each server")
 	profiles := flags.StringSlice("profile", nil, `run these benchmark profiles instead of the cases above; use --list to see the names, or pass "all"`)
 	pull := addNumberFlag(command, "pull", 64, maxPull, "in the one-tenant, 10-tenants and 1000-tenants profiles, how many jobs each pull requests")
 	flood := addNumberFlag(command, "flood", 5000, math.MaxInt, "in the noisy-neighbour profile, how many jobs the noisy tenant publishes")
@@ -42,7 +43,13 @@ func addBenchSelection(command *cobra.Command) func(externalServer bool) ([]benc
 				return nil, usagef("%w", err)
 			}
 		}
+		if *apps {
+			cases = slices.Concat(cases, bench.AllAppCases())
+		}
 		if cases = bench.Filter(cases, names, externalServer); len(cases) == 0 {
+			if len(bench.Filter(bench.AllAppCases(), names, externalServer)) > 0 {
+				return nil, usagef("--run matches only App cases; add --apps")
+			}
 			return nil, usagef("--run matches no benchmark case; --help lists the cases")
 		}
 		return cases, nil
