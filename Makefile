@@ -3,10 +3,10 @@
 # It fails if no test ran.
 GO_TEST := '$(CURDIR)/.ci/require-tests' go test
 
-.PHONY: help build released run demo docs test long releases stores short race fuzz mutants faults torture check lint bench bench-cloud peers rivals scale year sizing deploy cluster host release site ci everything clean
+.PHONY: help build released run demo docs test long releases stores short race fuzz mutants faults torture check lint bench bench-cloud peers peers-handlers rivals scale year sizing deploy cluster host release site ci everything clean
 
 help: ## list the targets
-	@awk -F ':.*## ' '/^[a-z-]+:.*## /{printf "  %-11s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^[a-z-]+:.*## /{printf "  %-14s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 build: ## build bin/fairlead
 	go build -trimpath -o bin/fairlead ./cmd/fairlead
@@ -77,6 +77,10 @@ bench-cloud: ## speed with 2 ms syncs, 0.5 ms round trips, and one or three repl
 
 peers: ## speed beside BullMQ and Celery on Redis, as a table: JOBS=n ROUNDS=n BASELINE=binary ONLY=node|python FAIRLEAD_BINARY=file
 	@./integration/peers/run $(if $(FAIRLEAD_BINARY),--agent '$(FAIRLEAD_BINARY)') $(if $(JOBS),--jobs '$(JOBS)') $(if $(ROUNDS),--rounds '$(ROUNDS)') $(if $(BASELINE),--baseline '$(BASELINE)') $(if $(ONLY),--only '$(ONLY)')
+
+peers-handlers: ## handlers that take time, in every client, as a table: RELEASE=commit RABBITMQ=1 SYNC=2ms|always|never ROWS=regexp JOBS=n ROUNDS=n FOLDER=path FAIRLEAD_BINARY=file
+	@./integration/peers/run handlers $(if $(FAIRLEAD_BINARY),--agent '$(FAIRLEAD_BINARY)') $(if $(JOBS),--jobs '$(JOBS)') $(if $(ROUNDS),--rounds '$(ROUNDS)') \
+		$(if $(RELEASE),--release '$(RELEASE)') $(if $(RABBITMQ),--rabbitmq) $(if $(SYNC),--sync '$(SYNC)') $(if $(value ROWS),--rows '$(value ROWS)') $(if $(FOLDER),--folder '$(FOLDER)')
 
 rivals: ## fairness beside Temporal, pg-boss and DBOS, as a table: SYSTEMS=names WORKLOADS=names LIMITS=none|n ROUNDS=n FOLDER=path FAIRLEAD_BINARY=file
 	@PYTHONPATH=integration/peers python3 -B -m rivals $(if $(SYSTEMS),--systems $(SYSTEMS)) $(if $(WORKLOADS),--workloads $(WORKLOADS)) \

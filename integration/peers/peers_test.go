@@ -12,10 +12,16 @@ import (
 	"github.com/fairlead/fairlead/internal/testbinary"
 )
 
-func TestTheTableHasEveryCaseOnBothSides(t *testing.T) {
-	longtest.Only(t) // it installs BullMQ and starts real programs
-	if _, err := exec.LookPath("npm"); err != nil || os.Getenv("FRAMEWORKS_PYTHON") == "" {
-		const why = "it needs npm, and a Python with Celery: export FRAMEWORKS_PYTHON=$(.ci/frameworks)"
+// runPeers runs one round of the script run, which needs the given programs, and returns its output.
+func runPeers(t *testing.T, programs []string, args ...string) string {
+	t.Helper()
+	longtest.Only(t) // it installs libraries and starts real programs
+	missing := func(program string) bool {
+		_, err := exec.LookPath(program)
+		return err != nil
+	}
+	if slices.ContainsFunc(programs, missing) || os.Getenv("FRAMEWORKS_PYTHON") == "" {
+		why := "it needs " + strings.Join(programs, ", ") + ", and a Python with Celery: export FRAMEWORKS_PYTHON=$(.ci/frameworks)"
 		if os.Getenv("CI") != "" {
 			t.Fatal(why)
 		}
@@ -26,7 +32,7 @@ func TestTheTableHasEveryCaseOnBothSides(t *testing.T) {
 		t.Fatal(err)
 	}
 	var log strings.Builder
-	cmd := exec.CommandContext(t.Context(), "./run", "--jobs", "200", "--rounds", "1", "--folder", folder)
+	cmd := exec.CommandContext(t.Context(), "./run", append(args, "--rounds", "1", "--folder", folder)...)
 	cmd.Stderr = &log
 	out, err := testbinary.Adopt(cmd).Output()
 	if err := os.Remove(folder); err != nil {
@@ -35,10 +41,14 @@ func TestTheTableHasEveryCaseOnBothSides(t *testing.T) {
 	if err != nil {
 		t.Fatalf("%v\n%s%s", err, out, &log)
 	}
+	return string(out)
+}
 
+func TestTheTableHasEveryCaseOnBothSides(t *testing.T) {
+	out := runPeers(t, []string{"npm"}, "--jobs", "200")
 	withFigures := regexp.MustCompile(`(?m)^\| (.*) \| [1-9][\d,]* \| [1-9][\d,]* \| \d+\.\d\d \(.*\) \|$`)
 	var got []string
-	for _, row := range withFigures.FindAllStringSubmatch(string(out), -1) {
+	for _, row := range withFigures.FindAllStringSubmatch(out, -1) {
 		got = append(got, row[1])
 	}
 	want := []string{
@@ -57,7 +67,7 @@ func TestTheTableHasEveryCaseOnBothSides(t *testing.T) {
 		t.Errorf("the rows with figures are\n%s\nwant\n%s\nin\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"), out)
 	}
 	for _, setting := range []string{"sync_interval: always", "appendfsync always"} {
-		if !strings.Contains(string(out), setting) {
+		if !strings.Contains(out, setting) {
 			t.Errorf("the output does not name %s:\n%s", setting, out)
 		}
 	}

@@ -1,0 +1,1 @@
+"""Measures workers whose handlers take time, beside an earlier release and RabbitMQ. See ../README.md."""
