@@ -30,7 +30,9 @@ func (d Disk) note() string {
 // and its arguments. delay must be at least a microsecond. The program stays a direct child of the process that starts
 // it. SlowSyncs fails if strace is missing or is not permitted to trace.
 func SlowSyncs(ctx context.Context, delay time.Duration) ([]string, error) {
-	flags := []string{"-f", "--seccomp-bpf", "-o", os.DevNull, "-e", "trace=fsync", "-e", fmt.Sprint("inject=fsync:delay_enter=", delay.Microseconds())}
+	// strace stops a new thread at every system call until the thread makes a traced one. Each of Go's threads calls
+	// sigaltstack as it starts.
+	flags := []string{"-f", "--seccomp-bpf", "-o", os.DevNull, "-e", "trace=fsync,sigaltstack", "-e", fmt.Sprint("inject=fsync:delay_enter=", delay.Microseconds())}
 	out, err := exec.CommandContext(ctx, "strace", slices.Concat(flags, []string{"true"})...).CombinedOutput()
 	if errors.Is(err, exec.ErrNotFound) {
 		return nil, errors.New("strace is not on the PATH; install it (it runs only on Linux)")
