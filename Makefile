@@ -71,6 +71,7 @@ bench: ## throughput and latency, side by side: FAIRLEAD_BINARY=file
 
 CLOUD_CASES := ^Ping|^Publish/.*(batch=1000|serial)|^Deliver/.*((leader|other)(/history)?|burst)$$|^App/(replicas=3/)?(varied(/output|/limit)?|empty=64(/full-history)?|idle)$$
 bench-cloud: ## speed with 2 ms syncs, 0.5 ms round trips, and one or three replicas, as a table: ROUNDS=n BASELINE=binary RELEASE=commit SAMPLES=n CASES=regexp
+	$(if $(and $(BASELINE),$(RELEASE)),$(error give BASELINE or RELEASE, not both))
 	@$(if $(RELEASE),old=$$(integration/peers/build-release '$(RELEASE)') &&) $(FAIRLEAD) bench --apps --sync-time 2ms --rtt 0.5ms --messages 10000 --samples '$(or $(SAMPLES),50)' --rounds '$(or $(ROUNDS),1)' \
 		--run '$(or $(value CASES),$(CLOUD_CASES))' $(if $(BASELINE),--baseline '$(BASELINE)') -o table \
 		$(if $(RELEASE),--baseline "$$old/bin/fairlead" --baseline-worker "$$old/bin/goworker")
