@@ -119,7 +119,18 @@ type Remain struct {
 
 // Has reports whether the finished message seq is listed as still stored.
 func (r *Remains) Has(seq uint64) bool {
-	return slices.ContainsFunc(r.chunks[seq/undeletedChunkSize], func(m undeletedEntry) bool { return uint64(m.offset) == seq%undeletedChunkSize })
+	_, listed := r.Get(seq)
+	return listed
+}
+
+// Get returns the finished message seq, if it is listed as still stored.
+func (r *Remains) Get(seq uint64) (Remain, bool) {
+	for _, m := range r.chunks[seq/undeletedChunkSize] {
+		if uint64(m.offset) == seq%undeletedChunkSize {
+			return Remain{r.subjects[m.subject].name, m.plain}, true
+		}
+	}
+	return Remain{}, false
 }
 
 // drop forgets the message seq, if the set has it.

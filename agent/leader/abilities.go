@@ -27,10 +27,13 @@ const (
 	spareSlotsAbility = "spare_slots"
 	// slowStartAbility means that the agent applies fair_share.slow_start.
 	slowStartAbility = "slow_start"
+	// restoredEndsAbility means that the agent, as a new leader, adds the acks of the journal's last record to the history.
+	restoredEndsAbility = "restored_ends"
 )
 
 // ownAbilities lists the abilities of this version. It must not be modified.
-var ownAbilities = append(journal.KnownFeatures(), negotiationAbility, plansAbility, erasuresAbility, storageAbility, signalsAbility, spareSlotsAbility, slowStartAbility)
+var ownAbilities = append(journal.KnownFeatures(),
+	negotiationAbility, plansAbility, erasuresAbility, storageAbility, signalsAbility, spareSlotsAbility, slowStartAbility, restoredEndsAbility)
 
 // announceAbilities adds the leader's abilities to its answer to a heartbeat. Members up to 0.6.0 read only the flags.
 func (a *Answer) announceAbilities() {

@@ -33,6 +33,7 @@ func TestEachRuleIsNeeded(t *testing.T) {
 		{"by", ruleAckOwner, 37, func(*faultProfile) {}},
 		{"backoff", ruleBackoff, 8, func(w *faultProfile) { w.ban = true }},
 		{"room", ruleFullStore, 0, func(w *faultProfile) { w.room, w.messages, w.loss, w.late, w.only = 12, 4, 0, 0, "none" }},
+		{"ends", ruleEndsBeforeCleanup, 0, func(w *faultProfile) { withHistory(w); w.ring, w.messages = 8, 3 }},
 		{"trim", ruleTrim, 2, func(w *faultProfile) { w.power, w.only, w.messages = true, "server", 6 }},
 	} {
 		t.Run(x.name, func(t *testing.T) {

@@ -121,6 +121,8 @@ type featureStates struct {
 	// names lists the features whose named flag is set. Records share the slice, so it is replaced, never modified.
 	names  []string
 	notice string // says which features wait for older agents
+	// restoresEnds is true once the leader has heard the fleet, while every agent that may lead has restoredEndsAbility.
+	restoresEnds bool
 }
 
 // forgetNeeds makes the next journal record require only the features that are in use at that moment. Normally a
@@ -132,7 +134,8 @@ func (s *featureStates) forgetNeeds() {
 }
 
 func understandsAll(p Peer) bool {
-	return !slices.ContainsFunc(journal.KnownFeatures(), func(name string) bool { return !slices.Contains(p.Features, name) })
+	lacks := func(name string) bool { return !slices.Contains(p.Features, name) }
+	return !slices.ContainsFunc(journal.KnownFeatures(), lacks) && !lacks(restoredEndsAbility)
 }
 
 // inheritFeatures turns on, for a new leader, the journal features that the previous leader's last record lists. They
@@ -171,6 +174,7 @@ func (l *leader) negotiate(now time.Time) {
 			f.enable(l.q, state.understood)
 		}
 	}
+	l.features.restoresEnds = l.fleet.countLacking(restoredEndsAbility) == 0 && (l.features.restoresEnds || l.hasDiscoveredFleet(now))
 	if l.q.Definition().FairShare.Storage && l.fleet.anyLacks(storageAbility) {
 		notices = append(notices, "some agents run an older version, and ignore fair_share.storage. Upgrade those agents")
 	}

@@ -3,6 +3,8 @@ package leader
 import (
 	"errors"
 	"math"
+	"slices"
+	"time"
 
 	"github.com/fairlead/fairlead/agent/internal/core/wal"
 	"github.com/fairlead/fairlead/agent/journal"
@@ -21,6 +23,7 @@ type recovery struct {
 	head      wal.Head
 	records   *wal.Recovery
 	bytesRead int            // the size of the records read so far
+	lastAt    time.Time      // when records.LastRecord was stored
 	state     *journal.State // nil until the inspection is done
 	cut       *journal.Op    // the Cut that the inspection has applied, or nil
 	then      func()         // called when state is ready
@@ -136,6 +139,9 @@ func (l *leader) replay(list []Raw) {
 		if err != nil {
 			l.stop(err.Error())
 			return
+		}
+		if i := slices.IndexFunc(list, func(r Raw) bool { return r.Seq == records.LastRecord() }); i >= 0 {
+			l.recovery.lastAt = list[i].At
 		}
 		l.readRecords()
 	}))

@@ -121,8 +121,12 @@ func (s *sim) start(name int) {
 		s.agents = append(s.agents, nil)
 	}
 	s.agents[name] = a
+	var track func(Term) Tracker
+	if s.w.history {
+		track = a.track
+	}
 	a.member = NewMember(Options{
-		Definition: s.def, Agent: a.boot, Boot: a.boot, World: a, Beat: s.w.beat, Patience: s.w.patience, Sync: s.w.sync, Snapshot: 2000, Litter: 3,
+		Track: track, Definition: s.def, Agent: a.boot, Boot: a.boot, World: a, Beat: s.w.beat, Patience: s.w.patience, Sync: s.w.sync, Snapshot: 2000, Litter: 3,
 		Watch: s.w.sole && name > 0, Revoked: a.revoke, Work: a.work, disabledRules: s.broken, Logger: s.logger(a),
 		Slots: func(int) spare.Report {
 			if a.draining {

@@ -30,6 +30,7 @@ type check struct {
 	snoozes   map[string]simSnooze
 	erasing   map[string]int           // erasures of a key that are not confirmed
 	erased    map[string]time.Duration // when the latest one was
+	lastAcked []*jobRecord             // by the last record that does not begin a term
 	turnChecker
 }
 
@@ -99,6 +100,9 @@ func (c *check) removed(m *simMessage) {
 	}
 	if (c.s.w.leaf || m.of.doubted) && (m.of.acked || m.of.deadOld) { // another record than the lost one says so
 		m.of.finished = true
+	}
+	if slices.Contains(c.lastAcked, m.of) {
+		c.wantEntry(m.of, "at its removal")
 	}
 	if !m.of.finished && !c.spare[m.seq] {
 		c.fail("lost", "message %d (%d) removed unfinished", m.of.id, m.seq)
@@ -235,6 +239,7 @@ func (c *check) answered(h *simHeld, status queue.Status) {
 		c.fail("ok in vain", "message %d", f.id)
 	default:
 		f.ok = true
+		c.wantEntry(f, "at the answer to its ack")
 	}
 	h.over = true
 }

@@ -132,6 +132,7 @@ func (v *simServer) append(last uint64, data []byte) (uint64, error) {
 		v.s.check.fail("unreadable", "%v", err)
 		return 0, ErrRefused
 	}
+	v.s.check.checkEntries(r)
 	v.lastJ++
 	v.recs = append(v.recs, simRecord{v.lastJ, data, r.Lead, r.Term})
 	v.s.log("      J %d %s", v.lastJ, data)

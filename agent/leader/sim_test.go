@@ -66,6 +66,7 @@ type faultProfile struct {
 	sourced         bool    // likewise
 	scheduled       bool    // likewise
 	stepped         bool    // likewise
+	history         bool    // see withHistory
 	locked          bool    // many jobs have one of a few locks
 	backups         bool    // a backup's hold is in force for half of the time
 	unreadable      float64 // reads of messages that fail
@@ -196,6 +197,9 @@ var weathers = []struct {
 	{"backups, full", func(w *faultProfile) {
 		w.backups, w.room, w.messages, w.loss, w.late, w.only = true, 12, 4, 0, 0, "none"
 	}},
+	{"history", withHistory},
+	{"history, crashes", func(w *faultProfile) { withHistory(w); w.only = "crash" }},
+	{"history, locked, unruly", func(w *faultProfile) { unruly(w); withHistory(w); w.locked = true }},
 	{"unreadable", func(w *faultProfile) { w.unreadable, w.nack = 0.5, 0.4 }},
 	{"single", func(w *faultProfile) { w.sac = true }},
 	{"single banned", func(w *faultProfile) { w.sac, w.ban = true, true }},
@@ -260,6 +264,7 @@ type sim struct {
 	boots    int
 	check    *check
 	lease    simLease
+	history  simHistory
 	def      config.Queue
 	controls api.QueueControls
 	paused   map[string]time.Duration // tenants and kinds, and since when every agent knows
@@ -286,7 +291,7 @@ func simulate(seed int64, broken rule, w faultProfile, trace func(string)) *chec
 	s.def = w.definition()
 	s.check = newCheck(s)
 	s.srv = newServer(s)
-	s.lease.s = s
+	s.lease.s, s.history.ends = s, map[uint64]bool{}
 	count := (60 + s.r.Intn(60)) * w.messages
 	if w.backlog {
 		for range count {

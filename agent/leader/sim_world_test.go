@@ -225,7 +225,7 @@ func (a *simAgent) Records(from, to uint64, done func([]Raw, error)) {
 	call(a, func(v *simServer) (got []Raw, err error) {
 		for _, r := range v.recs {
 			if r.seq >= from && r.seq <= to && len(got) < 50 {
-				got = append(got, Raw{r.seq, r.data})
+				got = append(got, Raw{Seq: r.seq, Data: r.data})
 			}
 		}
 		return got, nil

@@ -73,6 +73,22 @@ type Term struct {
 	Progress func(seq uint64) api.JSON
 	// HasWorkers reports whether any worker serves the queue.
 	HasWorkers func() bool
+	// Restorable reports whether the next leader would get the acks of the record that begins now as its LastAcks, and still
+	// find their messages. That record then need not wait for their entries in the history. Nil means never.
+	Restorable func() bool
+	LastAcks   LastAcks
+}
+
+// LastAcks lists the jobs that the last record of the earlier leaders has acked. The history may lack their ends.
+type LastAcks struct {
+	Seqs []uint64
+	At   time.Time // when that record was stored, by the server's clock
+}
+
+// isRestorable implements [Term.Restorable]. In a full store, the messages of acked jobs are deleted without a record.
+func (l *leader) isRestorable() bool {
+	keepsMessages := l.log.Stored() >= l.lastCleanup && !l.log.StoreFull() || l.m.isDisabled(ruleEndsBeforeCleanup)
+	return l.features.restoresEnds && keepsMessages
 }
 
 // startTracker creates this leader's [Tracker], which writes the job history, if Options.Track is set. It must run
@@ -85,7 +101,10 @@ func (l *leader) startTracker() {
 		l.commitAndAwaitRemovals(then)
 		l.makeProgress()
 	}
-	l.tracker = l.m.o.Track(Term{Number: l.term, Queue: l.q, Commit: commit, Prove: l.proveLeadership, Progress: l.progressOf, HasWorkers: l.hasWorkers})
+	l.tracker = l.m.o.Track(Term{
+		Number: l.term, Queue: l.q, Commit: commit, Prove: l.proveLeadership, Progress: l.progressOf, HasWorkers: l.hasWorkers,
+		Restorable: l.isRestorable, LastAcks: LastAcks{l.recovery.records.LastAcked(), l.recovery.lastAt},
+	})
 }
 
 // trackerOrNoop returns the term's tracker, or a noopTracker if there is none.

@@ -124,6 +124,7 @@ type Server interface {
 type Raw struct {
 	Seq  uint64
 	Data []byte
+	At   time.Time // when the server stored it
 }
 
 // Ends describes the bounds of a stream: its first and last sequence, with its size and identity. In an empty stream,

@@ -2,6 +2,7 @@ package leader
 
 import (
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/fairlead/fairlead/agent/internal/core/wal"
@@ -15,10 +16,11 @@ type writer struct {
 	log             *wal.Log
 	onRelease       barriers
 	onStore         barriers
-	flushing        bool      // a flush is scheduled
-	lastDecision    time.Time // when the queue last produced an operation
-	gatedAt         time.Time // when the log asked to write the current record; zero if there is none
-	anchorCheckedAt time.Time // when checkAnchor last read the journal
+	flushing        bool       // a flush is scheduled
+	lastDecision    time.Time  // when the queue last produced an operation
+	lastCleanup     wal.Ticket // the position after the latest operation that removes messages
+	gatedAt         time.Time  // when the log asked to write the current record; zero if there is none
+	anchorCheckedAt time.Time  // when checkAnchor last read the journal
 }
 
 // barriers is a list of callbacks that each wait until the writing of the journal has reached a certain position. The
@@ -73,6 +75,9 @@ func (l *leader) collectEffects() queue.Effects {
 		}
 	}
 	l.log.Add(e.Ops...)
+	if slices.ContainsFunc(e.Ops, func(o journal.Op) bool { return o.Kind == journal.Clean }) {
+		l.lastCleanup = l.log.Added()
+	}
 	if len(e.Ops) > 0 {
 		l.lastDecision = l.w.Now()
 	}

@@ -355,8 +355,7 @@ func TestAHistoryAddsNoSerialWriteBeforeTheHandler(t *testing.T) {
 
 			began = time.Now()
 			a.SettleOne(second, api.Settlement{Result: api.Ack})
-			writes := map[bool]time.Duration{false: 1, true: 2}[settingsOfQueue != ""] // an end enters the history before the journal
-			harness.Equal(t, "the time of the ack", time.Since(began), writes*roundTrip)
+			harness.Equal(t, "the time of the ack", time.Since(began), roundTrip)
 		})
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -225,6 +226,16 @@ func (f *checkedFleet) FailRecord(queue string, lost bool, during func()) {
 	f.proxy.Arm(harness.CallFault{Kind: "fl.j." + queue, Number: 1, Lost: lost})
 	during()
 	f.proxy.Disarm()
+}
+
+func (f *checkedFleet) KillBetweenWrites(queue string, agent int, dropsHistory bool, during func()) {
+	f.proxy.Arm(harness.CallFault{Kind: map[bool]string{false: "fl.j.", true: "fl.history."}[dropsHistory] + queue, Number: 1, Dropped: true})
+	var calls sync.WaitGroup
+	calls.Go(during)
+	time.Sleep(50 * time.Millisecond) // long enough for the other write, and too short for the history to count as slow
+	f.proxy.Disarm()
+	f.Restart(agent, true)
+	calls.Wait()
 }
 
 func (f *checkedFleet) FillNATS(d time.Duration) {

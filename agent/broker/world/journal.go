@@ -96,7 +96,7 @@ func (w *World) Records(from, to uint64, done func([]leader.Raw, error)) {
 		}
 		s, err := w.Wire.Read(ctx, w.Names.Journal(w.name), wire.Look{Seq: max(from, 1), Filter: w.Names.JournalSubject(w.name)})
 		if s != nil && s.Seq <= to {
-			records = []leader.Raw{{Seq: s.Seq, Data: s.Data}}
+			records = []leader.Raw{{Seq: s.Seq, Data: s.Data, At: s.Time}}
 		}
 		return err
 	})
@@ -116,7 +116,7 @@ func (w *World) readConsecutiveRecords(ctx context.Context, from, to uint64) (re
 		if s == nil {
 			return records, errs[i]
 		}
-		records = append(records, leader.Raw{Seq: from + uint64(i), Data: s.Data})
+		records = append(records, leader.Raw{Seq: from + uint64(i), Data: s.Data, At: s.Time})
 	}
 	return records, nil
 }

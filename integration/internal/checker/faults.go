@@ -53,12 +53,20 @@ func drawFault(t *rapid.T, st *messageStyle) stepAction {
 	return stepAction{name: string(kind), run: func(s *session) {
 		victim := 0
 		if kind.hitsOneAgent() {
-			if status, ok := s.readStatus(0); ok && (status.Leader == AgentID(1)) != follower {
-				victim = 1
+			if victim = s.findLeader(); follower {
+				victim = 1 - victim
 			}
 		}
 		s.inject(kind, victim)
 	}}
+}
+
+// findLeader returns the agent that leads the session's queue, or 0 if that is unknown.
+func (s *session) findLeader() int {
+	if status, ok := s.readStatus(0); ok && status.Leader == AgentID(1) {
+		return 1
+	}
+	return 0
 }
 
 // inject causes a fault of the given kind, and records it. The agent parameter matters only for faults that stop or

@@ -110,15 +110,20 @@ func drawWork(t *rapid.T, st *messageStyle) action {
 }
 
 // drawCycle generates a worker's cycle. Sometimes its journal record is refused, or the record's confirmation is lost.
+// Or the leader dies after only one of its two writes, to the journal and to the history.
 func drawCycle(t *rapid.T, st *messageStyle) action {
 	pull, age, maxJobs := drawPull(t, st), drawAge(t), oneOf(t, 1, 2, 5)
 	recordFails, lost := oneIn(t, 10), oneIn(t, 2)
+	leaderDies := st.queue.history && oneIn(t, 8)
 	return func(s *session) {
 		pull(s)
 		d := s.claimDelivery(age, intent{result: api.Ack})
 		cycle := func() { s.ackAndPull(d, maxJobs) }
 		switch {
 		case d == nil:
+		case leaderDies && s.fleet.Virtual():
+			victim := s.findLeader()
+			s.recordFault(agentKilled, victim, func() { s.fleet.KillBetweenWrites(s.queue.name, victim, lost, cycle) })
 		case recordFails:
 			s.recordFault(recordFailed, 0, func() { s.fleet.FailRecord(s.queue.name, lost, cycle) })
 		default:

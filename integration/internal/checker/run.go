@@ -41,6 +41,9 @@ type Fleet interface {
 	// FailRecord fails the first write to the queue's journal while the function runs. If lost is true, the record is
 	// stored, but not confirmed.
 	FailRecord(queue string, lost bool, during func())
+	// KillBetweenWrites drops the first write to the queue's history, or else to its journal, while the function runs. It
+	// kills the agent once its other write is stored, and starts it again. It is called only in virtual time.
+	KillBetweenWrites(queue string, agent int, dropsHistory bool, during func())
 	// Restore stops both agents cleanly, and takes a backup. It restores that onto an empty server, and starts the agents
 	// again. It is not called in virtual time, where the backup commands cannot reach the server.
 	Restore()

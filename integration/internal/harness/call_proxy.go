@@ -25,14 +25,16 @@ type CallProxy struct {
 
 // A CallFault says which call fails, and how. With the zero value, none does.
 type CallFault struct {
-	Kind   string // a key of the counts that Disarm returns
-	Number int    // counts the calls of that kind, from 1
-	Lost   bool   // the call is carried out, but its answer is lost; otherwise it is refused
+	Kind    string // a key of the counts that Disarm returns
+	Number  int    // counts the calls of that kind, from 1
+	Lost    bool   // the call is carried out, but its answer is lost; otherwise it is refused
+	Dropped bool   // the call is neither carried out nor answered
 }
 
 const (
 	unansweredSubject = "proxy.nobody"
 	refusingSubject   = "proxy.refuse"
+	silentSubject     = "proxy.silence"
 )
 
 // callKind matches the part of a subject that names the operation and its stream, but no tenant, job or consumer.
@@ -45,6 +47,8 @@ func (s *NATSServer) CallProxy() *CallProxy {
 	_, err := nc.Subscribe(refusingSubject, func(m *nats.Msg) {
 		_ = m.Respond([]byte(`{"error":{"code":503,"err_code":10008,"description":"JetStream system temporarily unavailable"}}`))
 	})
+	Equal(s.T, "subscribing", err, nil)
+	_, err = nc.Subscribe(silentSubject, func(*nats.Msg) {})
 	Equal(s.T, "subscribing", err, nil)
 	Equal(s.T, "flushing", nc.Flush(), nil)
 	listener, address := listenOnLoopback(s.T)
@@ -134,6 +138,8 @@ func (p *CallProxy) redirect(subject, reply string) (string, string) {
 	switch {
 	case kind != p.fault.Kind || p.counts[kind] != p.fault.Number:
 		return subject, reply
+	case p.fault.Dropped:
+		return silentSubject, reply
 	case p.fault.Lost:
 		return subject, unansweredSubject
 	case strings.HasPrefix(subject, "$JS.API.STREAM."):

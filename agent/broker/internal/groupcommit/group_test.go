@@ -7,6 +7,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/fairlead/fairlead/agent/broker/wire"
 	"github.com/fairlead/fairlead/internal/expect"
 )
 
@@ -91,5 +92,30 @@ func TestASmallRequestAvoidsAGroupThatCostsMoreSyncs(t *testing.T) {
 		s.syncsDirectories = directories
 		measuredPublisherAt(s).request(11, 200, false)
 		expect.Equal(t, fmt.Sprint("the groups with synced directories ", directories), len(s.groups), wantGroups)
+	}
+}
+
+// With such syncs, half of the callers can have single writes in flight, and the others are too few for a group.
+func TestManyCallersShareSyncsOnAFastDisk(t *testing.T) {
+	const warmUp, writes, callers = 200, 6400, 64
+	for sync := 80 * time.Microsecond; sync <= 160*time.Microsecond; sync += 20 * time.Microsecond {
+		s := newServer(1, sync)
+		s.syncsDirectories = true
+		p := publisherAt(s)
+		p.publish(0, warmUp, 8)
+		s.syncs = 0
+		sent := 0
+		var publish func()
+		publish = func() {
+			if sent++; sent <= writes {
+				p.writer.Store(message("a", fmt.Sprint("job", warmUp+sent), 1), WriteOptions{}, func(wire.PubAck, error) { s.After(trip, publish) })
+			}
+		}
+		for range callers {
+			publish()
+		}
+		if s.run(); s.syncs > writes/2 {
+			t.Errorf("with syncs of %v, %d writes took %d syncs", sync, writes, s.syncs)
+		}
 	}
 }

@@ -159,6 +159,8 @@ func (w *Writer) nextLocked() func() {
 			return func() { w.commitGroup(g, list, w.stream.WriteGroup) }
 		case pays: // the server is busy, so the group may as well grow
 			return nil
+		case w.singles > 0 && n == len(w.waiting) && n+w.singles >= w.sizer.minGroupSize() && w.sizer.grouping():
+			return nil // the callers of the writes in flight may complete a group; on a fast disk, they are half of all
 		case len(w.waiting) >= w.sizer.minGroupSize():
 			w.sizer.ungroupable = true
 		}

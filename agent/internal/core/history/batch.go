@@ -37,7 +37,14 @@ type Entry struct {
 	// Rank is the sort position of a job that ended while it was delayed, and so has no sequence. It is the queue's
 	// newest sequence at the time when the job ended.
 	Rank uint64 `json:"-"`
+	// Restored is true for an end that a new leader has taken from the journal. Its batch has [RestoredTerm].
+	Restored bool `json:"-"`
 }
+
+// RestoredTerm is the term of a batch of restored ends. Such an end lacks the job's output, so it counts only while the history
+// has no other entry that shows the job as done. Versions before 1.3.0 take the batch for that of a deposed leader, and
+// ignore the ends that they already have.
+const RestoredTerm = -1
 
 // Size estimates the entry's bytes in memory.
 func (e *Entry) Size() int {

@@ -48,10 +48,12 @@ type Catalog struct {
 type endIdentity struct {
 	owner jobindex.ID // a hash of the tenant and the id; 0 if the entry has neither
 	state uint8
+	// restored is true for an entry of a batch with [RestoredTerm].
+	restored bool
 }
 
-func identityOf(s Summary) endIdentity {
-	e := endIdentity{state: uint8(codeOf(s.End))}
+func identityOf(s Summary, term int64) endIdentity {
+	e := endIdentity{state: uint8(codeOf(s.End)), restored: term == RestoredTerm}
 	if s.Key != "" || s.ID != "" {
 		e.owner = jobindex.IDOf(s.Key + "\x00" + s.ID)
 	}
@@ -65,7 +67,7 @@ func (e endIdentity) sameJob(o endIdentity) bool {
 // Add indexes the entries of the batch with the given stream sequence. Batches must be added in ascending order.
 //
 // If the batch comes from a leader that had already been replaced, Add ignores its entries about attempts. It also
-// ignores the final state of any job whose final state is already known.
+// ignores the final state of any job whose final state is already known, unless that was only restored.
 func (c *Catalog) Add(batch uint64, contents Contents) {
 	deposed := contents.Term < c.term
 	c.term = max(c.term, contents.Term)
@@ -79,13 +81,44 @@ func (c *Catalog) Add(batch uint64, contents Contents) {
 			continue
 		case s.Delayed:
 			class += delayedClass
-		case deposed && len(c.Ends(s.Seq)) > 0:
+		case deposed && c.overrules(s, contents.Term):
 			continue
 		default:
-			c.bySeq.Add(jobindex.Row[endIdentity]{Pos: pos, Group: jobindex.Group(s.Seq), Value: identityOf(s)})
+			c.bySeq.Add(jobindex.Row[endIdentity]{Pos: pos, Group: jobindex.Group(s.Seq), Value: identityOf(s, contents.Term)})
 		}
 		c.ends.Add(jobindex.Row[uint64]{Pos: pos, Group: jobindex.GroupOf(s.Key, class), ID: jobindex.IDOf(s.ID), Value: s.Seq})
 	}
+}
+
+// newestEnd returns the newest entry that records a final state of the job seq.
+func (c *Catalog) newestEnd(seq uint64) (_ endIdentity, found bool) {
+	for r := range c.bySeq.ByGroup(jobindex.Group(seq), math.MaxUint64) {
+		return r.Value, true
+	}
+	return endIdentity{}, false
+}
+
+// overrules reports whether the catalog has an end that counts for more than s, whose batch names an earlier term.
+func (c *Catalog) overrules(s Summary, term int64) bool {
+	known, found := c.newestEnd(s.Seq)
+	if term == RestoredTerm { // the journal has confirmed this end, but perhaps not the known one
+		return stateCodes[known.state] == api.JobDone && known.sameJob(identityOf(s, term))
+	}
+	return found && (!known.restored || s.End != api.JobDone)
+}
+
+// WithoutKnown returns the contents of the next batch, with a blank summary in place of each restored end that the catalog
+// already has. So no tenant's usage counts that job twice.
+func (c *Catalog) WithoutKnown(contents Contents) Contents {
+	if contents.Term == RestoredTerm {
+		contents.Summaries = slices.Clone(contents.Summaries)
+		for i, s := range contents.Summaries {
+			if c.overrules(s, RestoredTerm) {
+				contents.Summaries[i] = Summary{Seq: s.Seq}
+			}
+		}
+	}
+	return contents
 }
 
 // Ends returns the positions of the history entries that record a job's final state, newest first. If several jobs have
@@ -114,12 +147,11 @@ func (c *Catalog) EndsWith(seq, pos uint64) (list []uint64) {
 	return list
 }
 
-// HasDone reports whether the newest final state that is recorded for the job seq is "done".
+// HasDone reports whether the newest final state that is recorded for the job seq is "done". A restored end does not count,
+// because it may lack the job's output.
 func (c *Catalog) HasDone(seq uint64) bool {
-	for r := range c.bySeq.ByGroup(jobindex.Group(seq), math.MaxUint64) {
-		return stateCodes[r.Value.state] == api.JobDone
-	}
-	return false
+	known, _ := c.newestEnd(seq)
+	return stateCodes[known.state] == api.JobDone && !known.restored
 }
 
 // IsListed reports whether a list of jobs should show this entry. The history can record a job's final state several

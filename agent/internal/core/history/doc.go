@@ -15,9 +15,10 @@
 //     delayed has no sequence, so the catalog lists both of its entries. The finder merges them if they are on the same
 //     page.
 //   - A batch from a deposed leader never overrides an end entry that a later leader wrote.
+//   - A restored end never overrides an entry that shows its job as done.
 //
 // # Non-guarantees
 //
-//   - Entries are written ahead of the journal. An end entry counts only if the journal says that its job is finished.
+//   - Entries are written ahead of the journal, or beside it; see [Gate]. An end entry counts only if the journal says that its job is finished.
 //   - Nothing here does I/O or reads a clock, and nothing is safe for concurrent use.
 package history

@@ -45,6 +45,9 @@ type Recovery struct {
 	replay *journal.Replayer
 	next   uint64
 	gap    bool
+	// lastOps holds the operations of the latest record that does not begin a term, and lastSeq is its sequence.
+	lastOps []journal.Op
+	lastSeq uint64
 }
 
 // Recover returns a Recovery that starts at the journal record with the given sequence. A sequence of 0 means the
@@ -66,7 +69,23 @@ func (r *Recovery) Add(seq uint64, data []byte) error {
 		r.replay, r.gap = journal.NewReplayer(), true
 	}
 	r.next = seq + 1
+	if !record.Lead {
+		r.lastOps, r.lastSeq = record.Ops, seq
+	}
 	return r.replay.Add(journal.Entry{Seq: seq, Record: record})
+}
+
+// LastRecord returns the sequence of the latest record so far that does not begin a term.
+func (r *Recovery) LastRecord() uint64 { return r.lastSeq }
+
+// LastAcked returns the jobs that [Recovery.LastRecord] has acked.
+func (r *Recovery) LastAcked() (seqs []uint64) {
+	for i := range r.lastOps {
+		if op := &r.lastOps[i]; op.Kind == journal.Done && op.Why == journal.Acked {
+			seqs = append(seqs, op.Seq)
+		}
+	}
+	return seqs
 }
 
 // Damaged reports whether the journal is missing records, and has no later snapshot that replaces them.

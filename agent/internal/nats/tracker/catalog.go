@@ -26,6 +26,7 @@ type historyIndex struct {
 
 // Add indexes a batch. With DropBelow, it makes historyIndex the index of its follower.
 func (x *historyIndex) Add(batch uint64, b history.Sized) {
+	b.Contents = x.catalog.WithoutKnown(b.Contents)
 	x.catalog.Add(batch, b.Contents)
 	if x.shares.on {
 		x.shares.usage.Add(batch, b)
@@ -71,7 +72,7 @@ func (t *Tracker) syncHistory(deadline time.Time) error {
 // trimHistory deletes the history batches that exceed max_jobs, in the background. It does nothing if no entry was
 // written since the last trim and no deletion is pending. JetStream itself enforces the history's age and size limits.
 func (t *Tracker) trimHistory() {
-	written, below := t.recorder.written, t.purgeBelow
+	written, below, unpurged := t.recorder.written, t.purgeBelow, t.shares.unpurged
 	if t.trimming || t.q.Definition().History == nil || written == t.trimmedAt && below == 0 {
 		return
 	}
@@ -88,7 +89,7 @@ func (t *Tracker) trimHistory() {
 				t.purgeBelow = 0
 			}
 			if err == nil {
-				t.trimmedAt = written
+				t.trimmedAt, t.shares.unpurged = written, max(t.shares.unpurged-unpurged, 0)
 			} else if !errors.Is(err, follow.ErrAskAgain) {
 				t.Warn("the history cannot be trimmed to max_jobs; trying again", "queue", t.name, "error", err)
 			}

@@ -13,6 +13,8 @@
 //
 //   - A job is found as soon as JetStream has stored it, regardless of who published it.
 //   - An ack with an output is answered ok only after the history has stored that output.
+//   - A job that the journal records as acked has an entry, whichever write a leader's death has cut off. That needs a
+//     history that can be written.
 //   - A job is delivered only after the history has stored its start, unless the history is slow or failing.
 //   - A lookup changes nothing.
 //   - A job is reported as ended only after the journal has recorded its end, or its TTL has passed.

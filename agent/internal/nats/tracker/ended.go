@@ -110,6 +110,9 @@ func (s *search) readHistory(seq, pos uint64) (*api.Job, error) {
 	// A done job ran at least once, even if its attempts were lost with a leader and only a repeated ack was recorded.
 	if job.State == api.JobDone {
 		job.Attempt = max(job.Attempt, 1)
+		if last := len(job.Attempts) - 1; last >= 0 && job.Attempts[last].EndedAt.IsZero() { // a restored end names no attempt
+			job.Attempts[last].EndedAt = job.EndedAt
+		}
 	}
 	return job, err
 }

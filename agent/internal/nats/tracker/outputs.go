@@ -41,7 +41,8 @@ func (t *Tracker) recordOutput(now time.Time, s *queue.Settlement) {
 // the outputs of the acks. Call it right after the queue has processed the settlements.
 //
 // It returns a function that waits for the outputs, and then calls the answer callback. If an output is not stored in
-// time, the status of its ack is changed to unavailable, so that the app sends the ack again.
+// time, the status of its ack is changed to unavailable, so that the app sends the ack again. The answer to a plain ack waits
+// for its entry too, but only as long as a delivery would, and keeps its status.
 func (t *Tracker) Secure(list []queue.Settlement, statuses []queue.Status, answer func()) func() {
 	defer clear(t.outputs)
 	if t.q.Definition().History == nil {
@@ -61,7 +62,7 @@ func (t *Tracker) Secure(list []queue.Settlement, statuses []queue.Status, answe
 		}
 	}
 	if len(accepted)+len(repeated) == 0 {
-		return answer
+		return t.AfterStarts(answer)
 	}
 	finish := func(unstored []int) {
 		for _, i := range unstored {

@@ -47,8 +47,7 @@ type recorder struct {
 	size     int // estimated bytes of all unwritten entries
 	recorded uint64
 	written  uint64
-	// gate is the last entry that must be stored before the journal writes its next record. See [Tracker.Before].
-	gate uint64
+	gate     history.Gate
 	// dropped counts the entries that did not fit into the buffer. They get no number.
 	dropped uint64
 	// requested is the last entry whose decision the journal has begun to write.
@@ -74,8 +73,7 @@ type writeWaiter struct {
 }
 
 // record buffers an entry for the next history write. It drops the entry if the queue has no history, or if the buffer
-// is full while the history is slow or failing. The journal's next write waits until the entry is stored, unless the
-// entry only records the start of an attempt. See [Tracker.Before].
+// is full while the history is slow or failing. [history.Gate] says which journal record waits for the entry.
 func (t *Tracker) record(e history.Entry) {
 	r := &t.recorder
 	switch {
@@ -87,8 +85,9 @@ func (t *Tracker) record(e history.Entry) {
 		r.pending = append(r.pending, e)
 		r.size += e.Size()
 		r.recorded++
-		if e.Job.State != api.JobRunning {
-			r.gate = r.recorded
+		r.gate.Note(r.recorded, &e.Job)
+		if e.Job.State == api.JobDone && t.wasErased(e.Job.Key) { // the next leader would not restore it
+			r.gate.Require(r.recorded)
 		}
 	}
 }
@@ -102,13 +101,13 @@ func (t *Tracker) record(e history.Entry) {
 // their details. If the journal were written first, a leader that died between the two writes would leave a finished
 // job without its output.
 //
-// The journal does not wait for the entries that record the start of an attempt, so those two writes run in parallel.
-// That is safe because the job is delivered only after both writes. See [Tracker.AfterStarts].
+// A record does not wait for its own starts, and usually not for its plain acks, so those two writes run in parallel. See
+// [history.Gate]. The job is delivered, and the ack is answered, only after both. See [Tracker.AfterStarts].
 func (t *Tracker) Before(proceed func()) {
 	proceed = t.ids.WriteMarks(writeTimeout, proceed)
 	t.recorder.requested = t.recorder.recorded
 	t.flush()
-	t.whenWrittenOrSlow(t.recorder.gate, proceed)
+	t.whenWrittenOrSlow(t.recorder.gate.Next(t.term.Restorable != nil && t.term.Restorable()), proceed)
 }
 
 var _ leader.Observer = (*Tracker)(nil)
@@ -212,7 +211,7 @@ func (t *Tracker) flush() {
 	flight := make(chan []history.Entry, 1)
 	r.writing, r.inFlight = true, flight
 	write := t.write
-	if t.needsTrim(&def, size) {
+	if t.needsTrim(&def, size) && !entries[0].Restored {
 		write = t.writeWithTrims
 	}
 	go func() {
@@ -311,16 +310,30 @@ func (t *Tracker) Warning() string {
 // server's message limit, which leaves space for base64 encoding and other fields.
 func (t *Tracker) maxJobBytes() int { return int(min(t.Wire.MaxPayload()/2, maxUnwrittenBytes)) }
 
-// write stores entries in the history stream in batches, and returns how many of them need no retry. If JetStream's
-// store is full, it deletes the older half of the history and tries the batch once more. It runs outside the leader's
+// write stores entries in the history stream, and returns how many of them need no retry. It runs outside the leader's
 // event loop.
 func (t *Tracker) write(ctx context.Context, def *config.Queue, entries []history.Entry) (n int, err error) {
 	if def.History == nil { // the history was disabled meanwhile
 		return len(entries), nil
 	}
+	for n < len(entries) && entries[n].Restored { // these are a term's first entries
+		n++
+	}
+	if n > 0 {
+		if err := t.writeRestored(ctx, def, entries[:n]); err != nil {
+			return 0, err
+		}
+	}
+	written, err := t.writeBatches(ctx, def, t.term.Number, entries[n:])
+	return n + written, err
+}
+
+// writeBatches stores entries in batches that name the given term, and returns how many it has stored. If JetStream's
+// store is full, it deletes the older half of the history and tries the batch once more.
+func (t *Tracker) writeBatches(ctx context.Context, def *config.Queue, term int64, entries []history.Entry) (n int, err error) {
 	t.identifyJobs(ctx, def, entries)
 	for n < len(entries) {
-		batch := history.Pack(t.term.Number, entries[n:], t.maxJobBytes())
+		batch := history.Pack(term, entries[n:], t.maxJobBytes())
 		m := &nats.Msg{Subject: t.Names.HistorySubject(t.name), Header: nats.Header{history.Header: {batch.String()}}, Data: batch.Body}
 		if def.FairShare.Storage {
 			m.Header.Set(history.SizesHeader, history.SizesOf(batch.Body))
@@ -351,8 +364,8 @@ func (t *Tracker) readMessage(ctx context.Context, seq uint64) (*queue.Message, 
 // identifyJobs fills in the id, the tenant and other details of the ended jobs whose messages this leader has never
 // read. It reads those messages from the queue's stream.
 //
-// The messages are normally still stored, because they are deleted only after the journal has recorded the jobs' ends,
-// and the journal waits for the history. If a message cannot be read, its job can later be found only by its sequence.
+// The messages are normally still stored, because they are deleted only after a journal record that has waited for the
+// history. If a message cannot be read, its job can later be found only by its sequence.
 func (t *Tracker) identifyJobs(ctx context.Context, def *config.Queue, entries []history.Entry) {
 	var reads errgroup.Group
 	reads.SetLimit(follow.MaxConcurrentReads)

@@ -2,6 +2,7 @@ package tracker
 
 import (
 	"context"
+	"slices"
 	"strconv"
 	"time"
 
@@ -38,6 +39,8 @@ type historyShares struct {
 	maxBytes int64          // the stream's real limit; 0 if it has none, or if that is not known yet
 	sizes    config.Storage // the definition's sizes when the limits were last read
 	readAt   time.Time
+	// unpurged is the size of the batches that were trimmed, and that [Tracker.trimHistory] has yet to delete.
+	unpurged int64
 }
 
 // indexLimit returns the most ended jobs that the index may have. With shares, the trims keep to max_jobs, and this
@@ -110,7 +113,7 @@ func (t *Tracker) needsTrim(def *config.Queue, incoming int) bool {
 	return t.shares.on && def.History != nil && t.shares.usage.Fullness(t.shares.limit(def), int64(incoming)) > 1
 }
 
-// writeWithTrims is like Tracker.write, but makes room before each part of the entries.
+// writeWithTrims is like Tracker.write, but makes room for each part of the entries.
 func (t *Tracker) writeWithTrims(ctx context.Context, def *config.Queue, entries []history.Entry) (n int, err error) {
 	const partBytes = 96 << 10
 	for n < len(entries) && err == nil {
@@ -118,40 +121,74 @@ func (t *Tracker) writeWithTrims(ctx context.Context, def *config.Queue, entries
 		for ; end < len(entries) && size < partBytes; end++ {
 			size += entries[end].Size()
 		}
-		if err := t.makeRoom(ctx, def, size); err != nil && ctx.Err() == nil {
-			t.Warn("the history cannot be trimmed by shares, so small tenants may lose entries", "queue", t.name, "error", err)
+		trim, trimErr := t.makeRoom(ctx, def, size)
+		if trimErr != nil && ctx.Err() == nil {
+			t.Warn("the history cannot be trimmed by shares, so small tenants may lose entries", "queue", t.name, "error", trimErr)
 		}
 		var written int
-		written, err = t.write(ctx, def, entries[n:end])
-		n += written
+		written, err = t.write(ctx, def, slices.Concat(trim.saved, entries[n:end]))
+		n += max(written-len(trim.saved), 0)
+		if err == nil && trim.below > 0 {
+			t.loop.Post(func() { t.purgeLater(trim.below) })
+		}
 	}
 	return n, err
 }
 
-// makeRoom trims the history for a write of the given size. It runs outside the event loop.
-func (t *Tracker) makeRoom(ctx context.Context, def *config.Queue, incoming int) error {
+// deferredTrim is a trim that needs no write of its own. The saved entries travel with the next batch, and the batches before
+// the sequence below are deleted at the next upkeep. The zero value trims nothing.
+type deferredTrim struct {
+	below uint64
+	saved []history.Entry
+}
+
+// purgeLater forgets the batches before the given one, and leaves their deletion to [Tracker.trimHistory].
+func (t *Tracker) purgeLater(below uint64) {
+	_, before := t.shares.usage.Of("")
+	t.DropBelow(below)
+	_, after := t.shares.usage.Of("")
+	t.shares.unpurged += before.Bytes - after.Bytes
+	t.purgeBelow = max(t.purgeBelow, below)
+}
+
+// mayDeferTrim reports whether the stream has room for the given bytes without a purge. Otherwise JetStream could drop the
+// entries of small tenants. It runs on the event loop.
+func (s *historyShares) mayDeferTrim(limit api.Amount, incoming int) bool {
+	_, total := s.usage.Of("")
+	hasRoom := s.maxBytes == 0 || total.Bytes+s.unpurged+int64(incoming) < s.maxBytes/8*7
+	return hasRoom && s.usage.Fullness(limit, int64(incoming)) <= urgentFullness
+}
+
+// makeRoom trims the history for a write of the given size. The journal may be waiting for that write, so makeRoom leaves
+// the last trim to its caller if it can. It runs outside the event loop.
+func (t *Tracker) makeRoom(ctx context.Context, def *config.Queue, incoming int) (deferredTrim, error) {
 	for trims, above := 0, 1.0; trims < maxTrimsPerWrite; trims, above = trims+1, urgentFullness {
 		var trim history.Trim
+		var mayDefer bool
 		if err := t.loop.Call(func() {
 			if u, limit := &t.shares.usage, t.shares.limit(def); u.Fullness(limit, int64(incoming)) > above {
-				trim = u.NextTrim(limit)
+				trim, mayDefer = u.NextTrim(limit), t.shares.mayDeferTrim(limit, incoming)
 			}
 		}); err != nil || trim.Below == 0 {
-			return err
+			return deferredTrim{}, err
 		}
 		saved, err := t.readToSave(ctx, def, trim.Save)
+		if err == nil && mayDefer {
+			return deferredTrim{trim.Below, saved}, nil
+		}
 		if err == nil {
 			_, err = t.write(ctx, def, saved)
 		}
 		if err != nil {
-			return err
+			return deferredTrim{}, err
 		}
 		t.loop.Post(func() { t.DropBelow(trim.Below) })
 		if err := t.purgeHistory(trim.Below); err != nil { // the next purge covers these batches too
-			return err
+			return deferredTrim{}, err
 		}
+		t.loop.Post(func() { t.shares.unpurged = 0 })
 	}
-	return nil
+	return deferredTrim{}, nil
 }
 
 // readToSave returns the entries at the given positions that are worth writing again. It leaves out those that have

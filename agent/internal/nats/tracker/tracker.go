@@ -82,6 +82,7 @@ func New(p Dependencies, term leader.Term) *Tracker {
 	t.index = t.ids.Index
 	t.followHistory()
 	t.reviewShares(time.Now())
+	t.restoreEnds(term.LastAcks)
 	q.Observe(t.onTransition)
 	t.loop.After(upkeepInterval, t.upkeep)
 	return t

@@ -62,7 +62,8 @@ func TestWithoutHistoryAJobLeavesNothing(t *testing.T) {
 func TestAfterADrainTheJournalWaitsForASlowWriteAgain(t *testing.T) {
 	tracker := newOfflineTracker(t)
 	r := &tracker.recorder
-	r.recorded, r.gate, r.writing, r.slow = 1, 1, true, true
+	r.recorded, r.writing, r.slow = 1, true, true
+	r.gate.Require(1)
 	tracker.Drain(func() {})
 	proceeded := false
 	tracker.Before(func() { proceeded = true })
@@ -101,6 +102,47 @@ func TestTheDeliveryWaitsForAStartAndTheJournalForAnEnd(t *testing.T) {
 
 	if got, want := strings.Join(order, " "), "journal history delivery history journal"; got != want {
 		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestOnlyAPlainAckIsWrittenBesideItsRecord(t *testing.T) {
+	const beside, before = "record history answer next", "history record next answer"
+	for name, c := range map[string]struct {
+		why     string
+		attempt int
+		ack     queue.Settlement
+		want    string
+	}{
+		"a plain ack":     {journal.Acked, 1, queue.Settlement{}, beside},
+		"an output":       {journal.Acked, 1, queue.Settlement{Output: "1"}, before},
+		"a failure":       {journal.Acked, 1, queue.Settlement{Failed: true, Reason: "no route"}, before},
+		"a log of steps":  {journal.Acked, 1, queue.Settlement{StepLog: new(api.StepLog)}, before},
+		"a later attempt": {journal.Acked, 2, queue.Settlement{}, before},
+		"a cancelled job": {journal.Cancelled, 1, queue.Settlement{}, before},
+	} {
+		tracker := newOfflineTrackerFor(t, config.Queue{Name: "q", Levels: 1, History: &config.History{MaxOutput: 10}})
+		tracker.term.Restorable = func() bool { return true }
+		r := &tracker.recorder
+		r.writing = true // the test plays the write
+		var order []string
+		note := func(event string) func() { return func() { order = append(order, event) } }
+		c.ack.Result = queue.Ack
+		end := &journal.Op{Kind: journal.Done, Seq: 1, Why: c.why}
+		tracker.onTransition(queue.Transition{Seq: 1, Op: end, Out: journal.Running{Line: "d.acme", Attempt: c.attempt}, Settlement: &c.ack})
+		answer := tracker.Secure(nil, nil, note("answer"))
+		tracker.Before(note("record"))
+		if c.want == beside {
+			answer()
+		}
+		tracker.Before(note("next"))
+		note("history")()
+		r.written, r.pending = r.recorded, nil
+		if tracker.releaseWaiters(); c.want == before {
+			answer()
+		}
+		if got := strings.Join(order, " "); got != c.want {
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
 	}
 }
 

@@ -1,0 +1,94 @@
+//go:build long
+
+package behaviour
+
+import (
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/integration/internal/harness"
+)
+
+// cutOffAck is a queue whose leader has died after only one of the two writes of a plain ack.
+type cutOffAck struct {
+	*harness.TrackedQueue
+	job     api.Delivery
+	ackedAt time.Time
+	status  api.Status // is set once the next leader has answered the ack
+	acking  sync.WaitGroup
+}
+
+const restoredQueue = "history: 1h, timeout: 1m, fair_share: {storage: true}, storage: {history_bytes: 8MiB}"
+
+func startCutOffAck(t *testing.T, droppedWrite string) *cutOffAck {
+	c := &cutOffAck{TrackedQueue: harness.StartTracked(t, restoredQueue)}
+	proxy := c.Server.CallProxy()
+	c.Leader.Stop()
+	c.Leader = harness.StartAgent(t, harness.Settings{ID: "leader", NATS: proxy.URL, YAML: c.YAML})
+	c.Member.Submit("report", api.HeaderKey, "acme", api.HeaderKind, "export", api.HeaderLock, "doc")
+	c.job = c.Member.App("q").Hold(1)[0]
+	time.Sleep(5100 * time.Millisecond) // the leader has heard the fleet
+	proxy.Arm(harness.CallFault{Kind: droppedWrite, Number: 1, Dropped: true})
+	c.ackedAt = time.Now()
+	c.acking.Go(func() { c.status = c.Member.SettleOne(c.job, api.Settlement{Result: api.Ack}) })
+	time.Sleep(50 * time.Millisecond)
+	c.Leader.Kill()
+	calls := proxy.Disarm()
+	harness.Equal(t, "writes to the journal and the history", [2]int{calls["fl.j.q"], calls["fl.history.q"]}, [2]int{1, 1})
+	return c
+}
+
+func (c *cutOffAck) awaitAnswer() {
+	c.StartLeader()
+	c.acking.Wait()
+	harness.Equal(c.T, "the ack", c.status, api.StatusOK)
+}
+
+func TestAnAckHasItsEntryWhicheverWriteALeadersDeathCutsOff(t *testing.T) {
+	for _, dropped := range []string{"fl.history.q", "fl.j.q"} {
+		harness.RunVirtually(t, dropped, func(t *testing.T) {
+			c := startCutOffAck(t, dropped)
+			c.awaitAnswer()
+			for range 2 { // the second time, a further leader has read the history
+				job := c.Member.JobBySeq(c.job.Seq)
+				harness.Equal(t, "the job", [5]any{job.State, job.ID, job.Key, job.Kind, job.Lock}, [5]any{api.JobDone, "report", "acme", "export", "doc"})
+				if len(job.Attempts) != 1 || job.Attempts[0].Agent != "member" || job.Attempts[0].StartedAt.IsZero() || job.Attempts[0].EndedAt.IsZero() {
+					t.Errorf("the attempts are %+v, want one that has ended at the member", job.Attempts)
+				}
+				if dropped == "fl.history.q" && !job.EndedAt.Equal(c.ackedAt) {
+					t.Errorf("the job has ended at %v, want the time of its record, %v", job.EndedAt, c.ackedAt)
+				}
+				harness.Equal(t, "listed", len(c.Member.ListJobs("state=done")), 1)
+				c.Crash()
+			}
+			c.Member.App("q").WantEmpty()
+		})
+	}
+}
+
+func TestAChangeOfLeaderRepeatsNoEntry(t *testing.T) {
+	harness.Virtually(t, func(t *testing.T) {
+		q := harness.StartTracked(t, restoredQueue)
+		q.Member.Submit("report")
+		time.Sleep(5100 * time.Millisecond)
+		q.Member.RunNext(api.Settlement{Result: api.Ack})
+		batches := historyStream(q).State.Msgs
+		q.Crash()
+		harness.Equal(t, "listed", len(q.Member.ListJobs("state=done")), 1)
+		harness.Equal(t, "batches", historyStream(q).State.Msgs, batches)
+	})
+}
+
+func TestAnErasureHidesARestoredEnd(t *testing.T) {
+	harness.Virtually(t, func(t *testing.T) {
+		c := startCutOffAck(t, "fl.history.q")
+		c.awaitAnswer()
+		c.Member.MustRun("erase", "q", "acme", "--yes")
+		for range 2 {
+			harness.Equal(t, "listed", len(c.Member.ListJobs("state=done")), 0)
+			c.Crash()
+		}
+	})
+}
