@@ -23,19 +23,37 @@ const (
 )
 
 // hasPlainBacklog reports whether the last take from s has left jobs waiting, and no rule of the capsule depends on the
-// result of a take in flight. Limits, locks and kept slots are no such rules. The leader applies them to each take in turn.
+// result of a take in flight. Limits, locks and kept slots are no such rules, because the leader applies them to each take
+// in turn.
 func (c *Capsule) hasPlainBacklog(s *source) bool {
 	return s.fullTakes > 0 && !s.def.SingleActiveConsumer && s.advice == queue.NoAdvice && !c.standsBy(s)
+}
+
+// allowsSmallTakes reports whether single free slots may be refilled from s while takes are in flight. They may not while one
+// of several queues holds jobs back to keep slots free. Its leader counts the other queues' jobs, and would miss those takes.
+func (c *Capsule) allowsSmallTakes(s *source) bool {
+	isLater := false
+	for _, other := range c.sources {
+		// A later queue is not polled during the backlog, so its state is old unless it has running jobs.
+		if other.keepsSlots && len(c.sources) > 1 && (!isLater || other.load.Jobs() > 0) {
+			return false
+		}
+		isLater = isLater || other == s
+	}
+	return c.hasPlainBacklog(s)
 }
 
 // mayOverlap reports whether the capsule can send queue s a further take for that many jobs, while others are in flight.
 //
 // A pull that has some jobs is answered only when no take is in flight. Small takes must not keep following each other then.
 func (c *Capsule) mayOverlap(s *source, credit int) bool {
-	if s != c.activeSource || !c.hasPlainBacklog(s) {
+	switch {
+	case s != c.activeSource:
 		return false
+	case credit >= minOverlapCredit:
+		return s.unconstrained && c.hasPlainBacklog(s) || c.allowsSmallTakes(s)
 	}
-	return credit >= minOverlapCredit || credit > c.pendingCredit/overlapShares && !slices.ContainsFunc(c.pulls, (*pull).hasJobs)
+	return credit > c.pendingCredit/overlapShares && c.allowsSmallTakes(s) && !slices.ContainsFunc(c.pulls, (*pull).hasJobs)
 }
 
 func (p *pull) hasJobs() bool { return len(p.messages) > 0 }
@@ -49,7 +67,7 @@ func (c *Capsule) InvitesOverlap() bool {
 
 func (c *Capsule) invitesOverlap(now time.Time) bool {
 	needsOnePull := func(s *source) bool { return s.def.SingleActiveConsumer || s.advice != queue.NoAdvice }
-	return slices.ContainsFunc(c.sources, c.hasPlainBacklog) && !slices.ContainsFunc(c.sources, needsOnePull) && !c.isolating(now) && !c.draining
+	return slices.ContainsFunc(c.sources, c.allowsSmallTakes) && !slices.ContainsFunc(c.sources, needsOnePull) && !c.isolating(now) && !c.draining
 }
 
 // pullSequence holds the numbered pulls of one session.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/agent/queue"
+	"github.com/fairlead/fairlead/config"
 	"github.com/fairlead/fairlead/internal/expect"
 )
 
@@ -82,6 +83,14 @@ func TestOverlappingTakesStayFew(t *testing.T) {
 	})
 }
 
+func keepSlotsIn(name string) func(*rig) {
+	return func(r *rig) {
+		r.Define(config.Queue{Name: name, FairShare: config.FairShare{Enabled: true, SpareSlots: true}})
+		r.set(name, func(s *fakeSeat) { s.tight = true })
+		r.pull(1, time.Second)
+	}
+}
+
 func TestOnlyAPlainBacklogInvitesOverlappingPulls(t *testing.T) {
 	for name, c := range map[string]struct {
 		queues  []string
@@ -95,6 +104,8 @@ func TestOnlyAPlainBacklogInvitesOverlappingPulls(t *testing.T) {
 		"a trial":                  {[]string{"a"}, func(r *rig) { r.SetStandsIn("a", true) }, false},
 		"crash isolation":          {[]string{"a", "b"}, func(r *rig) { r.Advise("b", queue.AskAgain) }, false},
 		"a single active consumer": {[]string{"a", "single"}, func(*rig) {}, false},
+		"kept slots":               {[]string{"a"}, keepSlotsIn("a"), true},
+		"slots that another keeps": {[]string{"b", "a"}, keepSlotsIn("b"), false},
 		"a drain":                  {[]string{"a"}, func(r *rig) { r.Drain() }, false},
 	} {
 		t.Run(name, func(t *testing.T) {
