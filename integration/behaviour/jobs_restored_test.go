@@ -92,3 +92,31 @@ func TestAnErasureHidesARestoredEnd(t *testing.T) {
 		}
 	})
 }
+
+// Each write takes one round trip. The few acks that meet the record of a cleanup take longer.
+func TestTheTrimsOfAFullHistoryDelayNoAck(t *testing.T) {
+	const roundTrip, maxJobs, jobs = 2 * time.Millisecond, 200, 400
+	harness.Virtually(t, func(t *testing.T) {
+		network := harness.StartNATS(t).Link(t)
+		a := harness.StartAgent(t, harness.Settings{NATS: network.URL, YAML: starterQueue(t, "history: 24h", "history: {max_jobs: 200}")})
+		a.Batch("q", harness.BatchJobs(maxJobs+jobs, "", harness.BatchJob{Key: "acme"})...)
+		a.App("q").Take(maxJobs, 1)
+		time.Sleep(5100 * time.Millisecond)
+		network.Set(harness.LinkState{Delay: roundTrip / 2})
+		delayed := 0
+		for range jobs {
+			d := a.App("q").Hold(1)[0]
+			began := time.Now()
+			if a.SettleOne(d, api.Settlement{Result: api.Ack}); time.Since(began) > roundTrip {
+				delayed++
+			}
+		}
+		if delayed > 10 {
+			t.Errorf("%d of %d acks took more than one write", delayed, jobs)
+		}
+		time.Sleep(3 * time.Second)
+		if listed := len(a.ListJobs("state=done")); listed > maxJobs+1 || listed < maxJobs*9/10 {
+			t.Errorf("the history lists %d jobs, want about %d", listed, maxJobs)
+		}
+	})
+}

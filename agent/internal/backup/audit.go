@@ -135,7 +135,7 @@ func (a *journalAudit) appendRecord(ops []journal.Op) streamfile.Entry {
 	e := &a.newest
 	e.Sequence++
 	record := journal.Record{
-		Writing: journal.Writing{By: "backup", N: e.Sequence - a.head.Last},
+		Writing: journal.Writing{By: wal.BackupAuthor, N: e.Sequence - a.head.Last},
 		Term:    a.head.Term, From: a.head.From, Features: a.head.Features, Stream: a.state.Stream, Ops: ops,
 	}
 	e.Body = record.Encode(nil)

@@ -39,13 +39,16 @@ func ReadHead(seq uint64, data []byte) (Head, error) {
 	return h, nil
 }
 
+// BackupAuthor is the [journal.Writing.By] of the records that a backup adds to a journal.
+const BackupAuthor = "backup"
+
 // Recovery rebuilds a queue's state by replaying the journal's records as they are read. It tolerates missing records:
 // a job that the journal has forgotten counts as waiting.
 type Recovery struct {
 	replay *journal.Replayer
 	next   uint64
 	gap    bool
-	// lastOps holds the operations of the latest record that does not begin a term, and lastSeq is its sequence.
+	// lastOps holds the operations of LastRecord, and lastSeq is its sequence.
 	lastOps []journal.Op
 	lastSeq uint64
 }
@@ -69,13 +72,14 @@ func (r *Recovery) Add(seq uint64, data []byte) error {
 		r.replay, r.gap = journal.NewReplayer(), true
 	}
 	r.next = seq + 1
-	if !record.Lead {
+	if !record.Lead && record.By != BackupAuthor {
 		r.lastOps, r.lastSeq = record.Ops, seq
 	}
 	return r.replay.Add(journal.Entry{Seq: seq, Record: record})
 }
 
-// LastRecord returns the sequence of the latest record so far that does not begin a term.
+// LastRecord returns the sequence of the latest record so far in which a leader has stored decisions. The first record of
+// a term has none.
 func (r *Recovery) LastRecord() uint64 { return r.lastSeq }
 
 // LastAcked returns the jobs that [Recovery.LastRecord] has acked.
