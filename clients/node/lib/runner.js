@@ -28,7 +28,7 @@ const MAX_REPORTED = 100_000; // attempts that a worker remembers, so that it re
 /**
  * @typedef {object} Task
  * @property {string} token
- * @property {number} position in the answer that brought it
+ * @property {number} position among all jobs of this worker
  * @property {Delivery} message
  * @property {AbortController} controller
  * @property {string} revoked why, or ''
@@ -43,9 +43,9 @@ class Runner {
   #tasks = new Map();
   /** @type {Task[]} */
   #unstarted = [];
-  /** @type {Task[]} the newest answer's, until it is reported that all have started: their acks go through shared memory */
+  /** @type {Task[]} those of the newest answers, until it is reported that all have started: their acks go through shared memory */
   #newest = [];
-  #started = 0; // since the last report
+  #newestFrom = 0; // the position of the first
   #freed = 0;
   #scheduled = false;
   #stopped = false;
@@ -115,7 +115,7 @@ class Runner {
       if (!delivery.token) continue;
       const message = /** @type {Delivery} */ (new Message(delivery, data, reporter));
       const scope = this.#home.runInAsyncScope(() => new AsyncResource('fairlead.Job'));
-      const [position, controller] = [this.#newest.length, new AbortController()];
+      const [position, controller] = [this.#newestFrom + this.#newest.length, new AbortController()];
       const job = { token: delivery.token, socket: this.#socket, over: false, isStopping: this.#isStopping, scope: this.#hasHook ? scope : undefined };
       const task = { token: delivery.token, position, message, controller, revoked: '', scope, job, received, canSnooze: 'snoozes' in delivery };
       this.#tasks.set(task.token, task);
@@ -162,16 +162,15 @@ class Runner {
   /** Starts handlers. Free slots are reported by a later turn that has none to start, so a blocked thread takes no more jobs. */
   async #turn() {
     if (this.#unstarted.length === 0) {
-      this.#port.postMessage(['ready', this.#started, this.#freed]);
+      this.#port.postMessage(['ready', this.#newest.length, this.#freed]);
+      this.#newestFrom += this.#newest.length;
       this.#newest = [];
-      this.#started = 0;
       this.#freed = 0;
       this.#scheduled = false;
       return;
     }
     const end = performance.now() + SLICE;
     do {
-      this.#started++;
       const task = /** @type {Task} */ (this.#unstarted.shift());
       task.scope.runInAsyncScope(() => this.#handle(task));
       await undefined; // a handler that is done already is settled before the next one can block
@@ -252,8 +251,8 @@ class Runner {
     task.job.over = true;
     const cost = Message.correctedCost(message);
     const plainAck = outcome.result === 'ack' && !outcome.output && !outcome.output_dropped && cost === undefined && !task.revoked;
-    const shared = plainAck && this.#newest[position] === task && this.#acks.add(position);
-    if (!shared) this.#port.postMessage(plainAck ? token : ['end', { token, cost, ...outcome }, Boolean(task.revoked)]); // a string is much cheaper to post
+    if (plainAck && position >= this.#newestFrom) this.#acks.add(position);
+    else this.#port.postMessage(plainAck ? token : ['end', { token, cost, ...outcome }, Boolean(task.revoked)]); // a string is much cheaper to post
     this.#freed++;
     this.#schedule();
   }

@@ -7,6 +7,7 @@ const { clearInterval, clearTimeout, performance, setImmediate, setInterval, set
 const { FairleadError } = require('./errors.js');
 const { frames } = require('./frames.js');
 const { Job } = require('./job.js');
+const { Pulls } = require('./pulls.js');
 const { dropCauses, encode, first, reduce } = require('./settlements.js');
 const { call, exchange, lines, open, pools } = require('./socket.js');
 const { Watchdog } = require('./watchdog.js');
@@ -30,15 +31,14 @@ function encodedHost() {
 class Worker {
   held = new Map(); // token -> Job
   running = 0; // handlers
-  unstarted = 0; // of those
-  newest = []; // the tokens of the last answer
-  early = new Map(); // token -> reason, of revocations that may have overtaken the answer to the pull
+  unstarted = []; // the tokens of those that the runner has not reported as started
+  started = 0; // how many it has reported so far, which is the position of the first of those
   warned = new Set(); // codes
   ended = new Set(); // jobs to be settled
   extended = new Set(); // jobs to be extended
   session = undefined; // its id, while the agent is there
   earlier = new Set(); // jobs whose handlers an earlier session has started, and that still run
-  pull = false; // a request for messages is under way
+  pulls = new Pulls();
   stopping = new AbortController();
   over = new AbortController();
 
@@ -52,7 +52,7 @@ class Worker {
 
   // run resolves after stop, when all is settled.
   async run() {
-    setMaxListeners(0, this.over.signal); // any number of requests end with it
+    setMaxListeners(0, this.over.signal, this.stopping.signal); // any number of requests end with them
     const finished = new Promise((resolve) => { this.finish = resolve; });
     this.port.on('message', (said) => {
       this.collect();
@@ -94,7 +94,8 @@ class Worker {
   }
 
   ready(started, freed) {
-    this.unstarted -= started;
+    this.unstarted.splice(0, started);
+    this.started += started;
     this.credit += freed;
     this.soon();
   }
@@ -125,7 +126,7 @@ class Worker {
 
   // collect ends the jobs whose acks are in shared memory. It comes before anything that depends on which handlers still run.
   collect() {
-    for (let at = this.acks.take(); at !== undefined; at = this.acks.take()) this.end({ token: this.newest[at], result: 'ack' });
+    for (let at = this.acks.take(); at !== undefined; at = this.acks.take()) this.end({ token: this.unstarted[at - this.started], result: 'ack' });
   }
 
   // later has a turn after a while. The runner's ready comes first, unless a handler blocks.
@@ -141,19 +142,20 @@ class Worker {
   soon() {
     this.turn ??= setImmediate(() => {
       this.turn = undefined;
-      if (this.unstarted > 0 && !this.over.signal.aborted) {
+      if (this.unstarted.length > 0 && !this.over.signal.aborted) {
         this.later(); // acks in shared memory wake nobody
       } else {
         clearTimeout(this.linger);
         this.linger = undefined;
       }
-      if (this.session && !this.stopped && !this.pull && this.credit > 0 && this.unstarted === 0) this.take();
+      const pull = this.session && !this.stopped && this.unstarted.length === 0 && this.pulls.open(this.session, this.credit);
+      if (pull) this.take(pull);
       // Apart: an extension must not wait for what NATS has to confirm.
       const extension = (job) => ({ token: job.token, result: 'extend', lease: this.lease, progress: job.noProgress ? undefined : job.progress });
       if (this.session && this.extended.size > 0 && !this.blocked) this.settle(first(this.extended, extension));
       if (this.session && this.ended.size > 0) this.settle(first(this.ended, (job) => job.settlement));
       const { abandoned, probedAt } = this.watchdog;
-      if (this.stopped && !this.pull && this.running === abandoned.size && probedAt === Infinity) {
+      if (this.stopped && this.pulls.count === 0 && this.running === abandoned.size && probedAt === Infinity) {
         if (this.held.size === abandoned.size) this.finish();
         else this.patience ??= globalThis.setTimeout(this.finish, PATIENCE); // a test's fake timers may skip this wait
       }
@@ -211,7 +213,7 @@ class Worker {
 
   revoke(token, reason) {
     const job = this.held.get(token);
-    if (!job) this.early.set(token, reason);
+    if (!job) this.pulls.revokeEarly(token, reason);
     else if (job.revoke(reason)) this.port.postMessage(['revoke', token, job.revoked]);
   }
 
@@ -247,8 +249,8 @@ class Worker {
     this.soon();
   }
 
-  // take asks for as many messages as there are free handlers. What has ended travels along.
-  async take() {
+  // take asks for as many messages as there are free handlers that no other pull covers. What has ended travels along.
+  async take(pull) {
     const list = first(this.ended, (job) => job.settlement);
     const { session } = this;
     const slots = this.concurrency - this.earlier.size;
@@ -256,28 +258,29 @@ class Worker {
     const request = {
       pool: pools.pull,
       method: 'POST',
-      path: `${this.path}wait=${wait}&session=${session}&max=${this.credit}`,
-      headers: { Accept: 'application/vnd.fairlead.frames', 'Fairlead-Slots': `${slots}` },
+      path: `${this.path}wait=${wait}&session=${session}&max=${pull.size}`,
+      headers: { Accept: 'application/vnd.fairlead.frames', 'Fairlead-Slots': `${slots}`, 'Fairlead-Pull-Number': `${pull.number}` },
       body: list.length ? encode(list) : undefined,
       signal: this.stopping.signal,
       hangUp: true,
     };
-    this.pull = true;
     try {
       const answer = await exchange(this.socket, request);
       this.noteLimit(answer, slots);
-      const failed = this.receive(answer.body);
-      if (session !== this.session) for (const token of this.newest) this.earlier.add(this.held.get(token));
+      this.pulls.invited = answer.header('fairlead-overlap') ? session : undefined;
+      if (!this.pulls.isFirst(pull) && hasJobs(answer.body)) await this.pulls.turnOf(pull);
+      const failed = this.receive(answer.body, pull, session);
       this.suffered = false;
       this.answered(list, ([job]) => failed.get(job.token) ?? 'ok');
     } catch (problem) {
+      this.pulls.invited = undefined;
       this.answered(list, () => 'unavailable');
       if (!this.stopped && !this.refused(list, problem)) { // the agent refuses a pull that was given up, whatever it carried
         this.suffer(problem);
-        await sleep(PAUSE);
+        if (this.pulls.count === 1) await sleep(PAUSE); // pulls that fail together share one pause, and no answer waits for it
       }
     }
-    this.pull = false;
+    this.pulls.close(pull);
     this.soon();
   }
 
@@ -315,25 +318,23 @@ class Worker {
   }
 
   // receive hands the answer of a pull to the runner, and returns the statuses of the settlements that failed.
-  receive(answer) {
+  receive(answer, pull, session) {
     const failed = new Map();
-    this.newest = [];
-    this.acks.restart();
+    let count = 0;
     for (const [delivery, data] of frames(answer)) {
       if (delivery.settle_failed) {
         for (const { token, status } of delivery.settle_failed) failed.set(token, status);
       } else {
-        if (this.newest.length === 0) this.begin(answer); // both threads read the answer at the same time
-        this.held.set(delivery.token, new Job(delivery, data, this.extend));
-        this.newest.push(delivery.token);
+        if (count++ === 0) this.begin(answer); // both threads read the answer at the same time
+        const job = new Job(delivery, data, this.extend);
+        this.held.set(job.token, job);
+        this.unstarted.push(job.token);
+        if (session !== this.session) this.earlier.add(job);
+        if (pull.revoked.has(job.token)) this.revoke(job.token, pull.revoked.get(job.token));
       }
     }
-    const count = this.newest.length;
     this.running += count;
-    this.unstarted += count;
     this.credit -= count;
-    for (const [token, reason] of this.early) this.revoke(token, reason);
-    this.early.clear();
     return failed;
   }
 
@@ -382,6 +383,12 @@ class Worker {
     if (!this.warned.has(code)) this.port.postMessage(['warn', text]);
     this.warned.add(code);
   }
+}
+
+/** @type {(answer: Buffer) => boolean} */
+function hasJobs(answer) {
+  for (const [delivery] of frames(answer)) if (!delivery.settle_failed) return true;
+  return false;
 }
 
 // exitMainThread interrupts the JavaScript that blocks the main thread, and has it exit. Node can be built without the inspector.

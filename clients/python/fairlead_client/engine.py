@@ -2,7 +2,7 @@
 
 Four kinds of threads, each with a connection of its own, so that none waits behind another:
 
-* *pull* takes messages, never more than there are free handlers;
+* *pull* takes messages, never more than there are free handlers. During a backlog there are several; see puller.py;
 * *settle*, one for each queue, tells the agent what became of them, all that ended meanwhile in one call;
 * *extend* prolongs the leases of what runs, at a third of the lease, and all at once when the agent is back;
 * *session* holds the connection by whose end the agent notices that this process is gone, and hears what is revoked.
@@ -18,33 +18,25 @@ import queue
 import socket
 import threading
 import time
-from typing import Any, Callable, Dict, List, Optional, Protocol, Set, Tuple
-from urllib.parse import quote
+from typing import Any, Callable, Dict, List, Optional, Protocol, Set, Union
 
 from .connection import Connection
 from .errors import FairleadError, spelled
-from .held import Handlers, Held, Settings
-from .messages import frames, moment
+from .held import Delivery, Handlers, Held, Settings
+from .messages import moment
+from .pause import Pause
+from .puller import Demand, Puller, Result
 from .reporter import Reporter
-from .settling import Settlement, Settler
+from .settling import LINGER, LIST, Settlement, Settler
 from .watchdog import LIMIT_SLACK, Watchdog
 
 log = logging.getLogger("fairlead_client")
-
-LIST = 160
-"""Settlements in a request: with the longest reasons, all of them escaped, it stays below the 4 MiB that the agent takes."""
-
-MAX_PULL = 10_000
-"""Messages that the agent lets one pull ask for."""
-
-LINGER = 0.001
-"""Seconds that a settlement waits for other handlers to end, so that many quick jobs cost one request."""
 
 TICK = 0.25
 """Seconds between looks at time limits, and for which new progress waits for more."""
 
 HANG_UP = 2.0
-"""Seconds that a worker which stops waits for the answer to its last pull."""
+"""Seconds that a worker which stops waits for the answers to its last pulls."""
 
 FLUSH = 10.0
 """Seconds that it waits, after its last handler has ended, until the agent has heard what became of all messages."""
@@ -56,20 +48,6 @@ class Host(Protocol):
     def frozen(self) -> bool: ...
 
     def kill(self, names: str) -> None: ...
-
-
-class Pause:
-    """The growing pause between attempts."""
-
-    def __init__(self) -> None:
-        self._next = 0.05
-
-    def take(self) -> None:
-        time.sleep(self._next)
-        self._next = min(self._next * 2, 1.0)
-
-    def over(self) -> None:
-        self._next = 0.05
 
 
 class Engine:
@@ -85,8 +63,6 @@ class Engine:
         self._crew = crew
         self._host = host
         self._stalled = False  # the handlers cannot run: nothing is pulled or extended
-        self._limited = False  # the capsule's concurrency was logged
-        self._pulls = Connection(self._path)
         self._events = Connection(self._path)
         self._reporter = Reporter(self._path)
         self._look = threading.Event()  # extend: something is due earlier than it thinks
@@ -94,15 +70,15 @@ class Engine:
 
         self._changed = threading.Condition()  # guards what follows
         self._held: Dict[str, Held] = {}
-        self._early: Dict[str, str] = {}  # revocations that may have overtaken the answer to the pull
         self._running = 0  # handlers
         self._reserved = settings.reserved
         self._session = ""
         self._earlier: Set[str] = set()  # the tokens of running handlers that an earlier session has started
-        self._settlers: Dict[str, queue.SimpleQueue[Optional[Tuple[Held, Settlement]]]] = {}
+        self._settlers: Dict[str, queue.SimpleQueue[Optional[Result]]] = {}
         self._next_look = float("inf")
         self._over = False
         self._watchdog = Watchdog(settings.concurrency, settings.abandon_after, settings.cancel_grace)
+        self._puller = Puller(settings, self, self._changed, stop)
 
     def run(self) -> None:
         """Work until stop is set and all that was taken is settled. Raise what the agent has against it."""
@@ -113,8 +89,8 @@ class Engine:
         pull = self._spawn(self._pull)
         self._stop.wait()
         self._reporter.send(self._session, "stop")
-        # Half of the connection stays open: either the pull ends without messages, or they are on their way already.
-        self._end(pull, self._pulls, socket.SHUT_WR)
+        # Half of each connection stays open: either its pull ends without messages, or they are on their way already.
+        self._end(pull, self._puller, socket.SHUT_WR)
         with self._changed:
             abandoned = self._watchdog.abandoned
             self._changed.wait_for(lambda: self._over or self._running == len(abandoned) and self._watchdog.probed_at == math.inf)
@@ -138,7 +114,7 @@ class Engine:
         self._reporter.close()
         self._events.shut(socket.SHUT_RDWR)
 
-    def _end(self, thread: threading.Thread, connection: Connection, how: int) -> None:
+    def _end(self, thread: threading.Thread, connection: Union[Connection, Puller], how: int) -> None:
         """Wait for a thread that is told to end, and may be waiting for an answer, or be about to ask."""
         late = time.monotonic() + self._settings.hang_up
         while thread.is_alive():
@@ -156,60 +132,13 @@ class Engine:
     # ---- pull ----
 
     def _pull(self) -> None:
-        pause = Pause()
-        while True:
-            with self._changed:
-                self._changed.wait_for(lambda: self._stop.is_set() or self._session and len(self._held) + self._reserved < self._concurrency)
-                free, session = self._concurrency - self._reserved - len(self._held), self._session
-                taken = self._reserved + len(self._earlier)
-            if self._stop.is_set():
-                return
-            if self._stalled:
-                time.sleep(TICK)
-                continue
-            try:
-                body = self._ask(free, session, taken)
-            except FairleadError as refused:
-                if self._stop.is_set():
-                    return
-                if self._final(refused):
-                    return
-                if refused.status == 503:
-                    log.warning("%s: %s", self._capsule, refused)
-                pause.take()
-            else:
-                pause.over()
-                self._note_limit(self._concurrency - taken)
-                if body:
-                    self._take(body, session)
+        self._puller.run()
 
-    def _ask(self, free: int, session: str, taken: int) -> bytes:
-        """Return the jobs of the first preferred capsule that has some. If none has, wait for jobs of the worker's own."""
-        lease = f"&lease={spelled(self._lease)}" if self._lease is not None else ""
+    def demand(self) -> Demand:
+        free = self._concurrency - self._reserved - len(self._held)
+        return Demand("" if self._stalled else self._session, free, self._reserved + len(self._earlier), self._running)
 
-        def pull(capsule: str, wait: str) -> bytes:
-            path = f"/v1/capsules/{quote(capsule, safe='')}/pull?max={min(free, MAX_PULL)}&wait={wait}&session={session}{lease}"
-            return self._pulls.call("POST", path, headers=self._settings.pull_headers(taken))
-
-        for capsule in self._settings.preferred:
-            if (body := pull(capsule, "0s")) or self._stop.is_set():
-                return body
-        if taken:  # only a new pull can declare those slots again
-            return pull(self._capsule, "1s")
-        # A preferred capsule with a higher consumer_priority makes the worker's own stand by, so it must be asked again soon.
-        return pull(self._capsule, "2s" if self._settings.preferred else "30s")
-
-    def _note_limit(self, slots: int) -> None:
-        """Warn, once, that the capsule keeps handlers of this worker idle."""
-        limit = int(self._pulls.fields.get(b"fairlead-concurrency", self._concurrency))
-        if not self._limited and (limit < slots or b"fairlead-limited" in self._pulls.fields):
-            self._limited = True
-            log.warning(
-                "capsule %s lets all its workers run %d jobs at once, but this worker has %d handlers: raise capsules[].concurrency in the agent's configuration",
-                self._capsule, limit, self._concurrency,
-            )  # fmt: skip
-
-    def _final(self, refused: FairleadError) -> bool:
+    def end_if_final(self, refused: FairleadError) -> bool:
         """End the work if no waiting mends this, and report whether it is so."""
         if refused.code != "forbidden" and refused.status not in (400, 404):
             return False
@@ -217,27 +146,25 @@ class Engine:
         self._stop.set()
         return True
 
-    def _take(self, body: bytes, session: str) -> None:
-        got = list(frames(body))
+    def take(self, jobs: List[Delivery], session: str, revoked: Dict[str, str]) -> None:
         now = time.monotonic()
-        left = moment(got[0][0]["deadline"]).timestamp() - time.time()  # they all have the same lease
+        left = moment(jobs[0][0]["deadline"]).timestamp() - time.time()  # they all have the same lease
         lease = self._lease or max(left, 1.0)
         with self._changed:
-            self._running += len(got)
-            for delivery, _ in got:
+            self._running += len(jobs)
+            for delivery, _ in jobs:
                 self._held[delivery["token"]] = Held(delivery, lease, left, now, may_cut_off=self._settings.cuts_off)
                 if delivery["queue"] not in self._settlers:
                     self._settlers[delivery["queue"]] = queue.SimpleQueue()
                     self._spawn(self._settle, self._settlers[delivery["queue"]])
             if session != self._session:
-                self._earlier.update(delivery["token"] for delivery, _ in got)
+                self._earlier.update(delivery["token"] for delivery, _ in jobs)
             if now + left / 3 < self._next_look:
                 self._look.set()
-            self._crew.begin(got, time.time())  # under the lock, so that no revocation overtakes it
-            for delivery, _ in got:
-                if delivery["token"] in self._early:
-                    self._revoke(delivery["token"], self._early[delivery["token"]])
-            self._early.clear()
+            self._crew.begin(jobs, time.time())  # under the lock, so that no revocation overtakes it
+            for delivery, _ in jobs:
+                if delivery["token"] in revoked:
+                    self._revoke(delivery["token"], revoked[delivery["token"]])
 
     # ---- what the handlers' side reports ----
 
@@ -253,10 +180,12 @@ class Engine:
             if held.cut_off:
                 del self._held[held.token]
                 return
+            if self._puller.carry(held, settlement):
+                return
         if held.void and settlement["result"] != "nack":
             cost = {"cost": settlement["cost"]} if "cost" in settlement else {}
             settlement = {"token": held.token, "result": "nack", "reason": f"revoked: {held.revoked}", **cost}
-        self._settlers[held.delivery["queue"]].put((held, settlement))
+        self.settle([(held, settlement)])
 
     def progress(self, token: str, value: str) -> None:
         with self._changed:
@@ -283,9 +212,26 @@ class Engine:
 
     # ---- settle ----
 
-    def _settle(self, ended: queue.SimpleQueue[Optional[Tuple[Held, Settlement]]]) -> None:
+    def settle(self, results: List[Result]) -> None:
+        for held, settlement in results:
+            self._settlers[held.delivery["queue"]].put((held, settlement))
+
+    def confirm(self, results: List[Result], statuses: List[str]) -> List[Result]:
+        again = []
+        with self._changed:
+            for (held, settlement), status in zip(results, statuses):
+                if status == "unavailable":
+                    again.append((held, settlement))
+                    continue
+                if status not in ("ok", "already_settled", "cancelled") and not held.revoked:
+                    log.warning("%r may run again, because its %s was not accepted: %s", held, settlement["result"], status)
+                del self._held[held.token]
+            self._changed.notify_all()
+        return again
+
+    def _settle(self, ended: queue.SimpleQueue[Optional[Result]]) -> None:
         settler, pause = Settler(self._path), Pause()
-        left: List[Tuple[Held, Settlement]] = []
+        left: List[Result] = []
         while True:
             while not left or not ended.empty() and len(left) < LIST:
                 one = ended.get()
@@ -294,17 +240,7 @@ class Engine:
                 if not left and self._running:
                     time.sleep(LINGER)
                 left.append(one)
-            asked, left = left, []
-            statuses = settler.ask([settlement for _, settlement in asked])
-            with self._changed:
-                for (held, settlement), status in zip(asked, statuses):
-                    if status == "unavailable":
-                        left.append((held, settlement))
-                        continue
-                    if status not in ("ok", "already_settled", "cancelled") and not held.revoked:
-                        log.warning("%r may run again, because its %s was not accepted: %s", held, settlement["result"], status)
-                    del self._held[held.token]
-                self._changed.notify_all()
+            left = self.confirm(left, settler.ask([settlement for _, settlement in left]))
             if left:
                 pause.take()
             else:
@@ -355,7 +291,7 @@ class Engine:
         with self._changed:
             held = self._held.get(token)
             if held is None:
-                self._early[token] = reason
+                self._puller.revoke_early(token, reason)
                 return
             # The answer to an extension says expired for a timeout too, and can overtake the session's event.
             if reason == "expired" and now > held.limit - LIMIT_SLACK:
@@ -379,7 +315,9 @@ class Engine:
             now = time.monotonic()
             with self._changed:
                 running = [held for held in self._held.values() if held.running]
-                self._stalled = frozen or self._watchdog.blocked(now)
+                was_stalled, self._stalled = self._stalled, frozen or self._watchdog.blocked(now)
+                if was_stalled and not self._stalled:
+                    self._changed.notify_all()
                 if self._stop.is_set():
                     self._watchdog.stopping_since = now if frozen else min(self._watchdog.stopping_since, now)
                 if self._watchdog.pings(running, now):
@@ -431,7 +369,7 @@ class Engine:
                     elif event["event"] == "draining":
                         self._watchdog.drained = True
             except FairleadError as raised:
-                if self._final(raised):
+                if self.end_if_final(raised):
                     return
                 problem = str(raised)
             self._session = ""

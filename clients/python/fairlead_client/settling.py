@@ -17,6 +17,12 @@ Settlement = dict[str, Any]
 OWN_SNOOZE = "own_snooze"
 """Marks a pause that the handler has raised as a Snooze. This member is not sent."""
 
+LIST = 160
+"""Settlements in a request: with the longest reasons, all of them escaped, it stays below the 4 MiB that the agent takes."""
+
+LINGER = 0.001
+"""Seconds that a settlement waits for other handlers to end, so that many quick jobs cost one request."""
+
 MAX_REQUEST = 2 << 20  # bytes: half of what the agent takes
 OLDER_MAX_DELAY = 365 * 86400  # seconds: the limit of an agent up to 0.8.0
 
@@ -37,7 +43,7 @@ class Settler:
         An agent refuses a whole list for one entry: an older one knows no pause, snooze, cost, output or progress. The list is then split,
         and only an entry that is refused by itself is reduced to what every agent takes.
         """
-        body = _encode(settlements)
+        body = encode(settlements)
         if len(body) > MAX_REQUEST and len(settlements) > 1:
             return self._ask_halves(settlements)
         try:
@@ -74,7 +80,8 @@ def _basic(settlement: Settlement) -> Settlement:
     return basic
 
 
-def _encode(settlements: list[Settlement]) -> bytes:
+def encode(settlements: list[Settlement]) -> bytes:
+    """Return the body of a settle request, or of a pull that carries these settlements."""
     if not any("output" in one or "progress" in one or OWN_SNOOZE in one for one in settlements):
         return json.dumps(settlements, separators=(",", ":")).encode()
     entries = (

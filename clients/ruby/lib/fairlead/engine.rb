@@ -20,7 +20,7 @@ module Fairlead
     # Durations are seconds. With a nil path, each connection looks for the agent when it opens.
     Settings = Struct.new(:capsule, :concurrency, :slots, :lease, :path, :abandon_after, :process_id, :pid, keyword_init: true)
 
-    HANG_UP = 2.0 # seconds that a stopping worker waits for the answer to its last pull
+    HANG_UP = 2.0 # seconds that a stopping worker waits for the answers to its last pulls
     FLUSH = 10.0 # seconds that it waits, after its last handler, until the agent has heard of all jobs
 
     # +helper+ is the Helper in whose process it runs, if any.
@@ -28,7 +28,7 @@ module Fairlead
       @settings = settings
       @events = events
       @state = State.new(settings, events)
-      @puller = Puller.new(settings, @state)
+      @puller = Puller.new(settings, @state, settle: method(:settle), background: method(:background))
       @reporter = Reporter.new(settings)
       @session = Session.new(settings, @state, @reporter)
       @watchdog = Watchdog.new(settings, @state, @reporter, helper)
@@ -75,8 +75,14 @@ module Fairlead
         held.running = false
         next @state.held.delete(held.token) if held.cut_off
 
-        @settlers[held.queue].add(held.final(settlement)) unless @state.over?
+        final = held.final(settlement)
+        settle(final) if @state.stopping? || !@state.pulls.carry?(held, final)
       end
+    end
+
+    # Call it under the state's lock.
+    def settle(settlement)
+      @settlers[@state.held.fetch(settlement[:token]).queue].add(settlement) unless @state.over?
     end
 
     def drain(pulling)
@@ -89,7 +95,7 @@ module Fairlead
       @events << (error ? [:error, error.code, error.detail, error.status] : [:over])
     end
 
-    # Half of the connection stays open: either the pull ends without jobs, or they are on their way already.
+    # Half of each connection stays open: either its pull ends without jobs, or they are on their way already.
     def end_pull(pulling)
       late = Duration.now + HANG_UP
       loop do

@@ -11,6 +11,15 @@ module Fairlead
       BASIC = %i[token result delay reason lease].freeze
       ENCODED = %i[output progress].freeze
 
+      # Returns the body of a settle request, or of a pull that carries these settlements.
+      def self.encode(settlements)
+        entries = settlements.map do |settlement|
+          encoded = settlement.slice(*ENCODED).map { |name, text| %(,"#{name}":#{text}) }
+          "#{JSON.generate(settlement.except(:own_snooze, *ENCODED)).chop}#{encoded.join}}"
+        end
+        "[#{entries.join(",")}]"
+      end
+
       def initialize(settings, state)
         @connection = Connection.new(settings.path)
         @state = state
@@ -22,7 +31,7 @@ module Fairlead
       # An agent refuses a whole list for one entry: an older one knows no pause, snooze, cost, output or progress. The list is then split, and
       # only an entry that is refused by itself is reduced to what every agent takes.
       def ask(settlements)
-        body = encode(settlements)
+        body = Courier.encode(settlements)
         return ask_halves(settlements) if body.bytesize > MAX_REQUEST && settlements.size > 1
 
         @connection.call("POST", "/v1/settle", body).json["results"].map { |result| result["status"] }
@@ -72,14 +81,6 @@ module Fairlead
         return settlement.merge(scope: "key") if settlement[:scope] == "queue" # which still uses no attempt
 
         settlement.slice(*BASIC).merge(result: settlement[:result].sub("snooze", "nack"))
-      end
-
-      def encode(settlements)
-        entries = settlements.map do |settlement|
-          encoded = settlement.slice(*ENCODED).map { |name, text| %(,"#{name}":#{text}) }
-          "#{JSON.generate(settlement.except(:own_snooze, *ENCODED)).chop}#{encoded.join}}"
-        end
-        "[#{entries.join(",")}]"
       end
     end
   end

@@ -1,82 +1,138 @@
 # frozen_string_literal: true
 
 require_relative "pause"
+require_relative "pull_call"
+require_relative "settler"
 
 module Fairlead
   class Engine
-    # Takes jobs, never more than there are free handlers.
+    # Takes jobs, never more than there are free handlers. Pulls says when pulls overlap.
+    #
+    # Each open pull has a thread. Of the other threads, the one that has the turn waits until the next pull is due.
     class Puller
-      MAX_SLOTS = 100_000 # the most that the agent lets a worker declare
+      CARRY_WAIT = 0.005 # seconds that an ack waits for a pull to carry it
 
-      MAX_PULL = 10_000 # jobs that the agent lets one pull ask for
-
-      def initialize(settings, state)
+      # +settle+ gets each settlement that needs a request of its own, under the state's lock. +background+ runs its block in a new thread.
+      def initialize(settings, state, settle:, background:)
         @settings = settings
         @state = state
-        @connection = Connection.new(settings.path)
+        @settle = settle
+        @background = background
+        @call = PullCall.new(settings, state)
         @pause = Pause.new
-        @warned = false
+        @turn = Mutex.new
+        @pulls = state.pulls # the state's lock guards this and what follows
+        @threads = [] # beside the one that calls #run
+        @idle_threads = 1
+        @started_at = 0.0 # when the latest jobs started
       end
 
+      # Pulls until the engine stops, and no pull is open.
       def run
-        loop do
-          query, slots = @state.await { @state.stopping? || next_pull }
-          break if @state.stopping?
-
-          pull(query, slots)
-        end
+        work
+        @threads.each(&:join)
       ensure
-        @connection.close
+        @call.close_idle
       end
 
       def hang_up(how)
-        @connection.shut(how)
+        @call.hang_up(how)
       end
 
       private
 
-      # Returns the next pull's query and the slots that it declares, or nil.
-      def next_pull
-        return unless @state.session && @state.free.positive? && !@state.stalled
-
-        slots = @state.slots
-        wait = slots < @settings.concurrency ? "1s" : "30s" # only a new pull can declare a slot again
-        [{ max: [@state.free, MAX_PULL].min, wait:, session: @state.session, lease: @settings.lease && Duration.spell(@settings.lease) }, slots]
-      end
-
-      def pull(query, slots)
-        headers = { "Accept" => "application/vnd.fairlead.frames", "Fairlead-Slots" => ([slots, MAX_SLOTS].min if @settings.slots) }.compact
-        answer = @connection.call("POST", "/v1/capsules/#{Address.escape(@settings.capsule)}/pull?#{Address.query(query)}", "", headers)
-        @pause.reset
-        note_limit(answer.headers, slots)
-        @state.take(frames(answer.body), query[:session]) unless answer.body.empty?
-      rescue Error => e
-        return if @state.stopping?
-        return @state.stop(e) if e.final?
-
-        @state.log(:warn, "#{@settings.capsule}: #{e.message}") if e.status == 503
-        @pause.take
-      end
-
-      # Returns the metadata and the payload of each frame.
-      def frames(body)
-        found = []
-        at = 0
-        while at < body.bytesize
-          size, meta = body.unpack("NN", offset: at)
-          found << [Answer.parse(body.byteslice(at + 8, meta)), body.byteslice(at + 8 + meta, size - 4 - meta)]
-          at += 4 + size
+      def work
+        while (pull = @turn.synchronize { await_pull })
+          perform(pull)
         end
-        found
       end
 
-      def note_limit(headers, slots)
-        limit = headers.fetch("fairlead-concurrency", @settings.concurrency).to_i
-        return if @warned || (limit >= slots && !headers.key?("fairlead-limited"))
+      # Returns the next pull once it is due, or nil at the stop.
+      def await_pull
+        loop do
+          @state.await { @state.stopping? || @pulls.pending? || wanted }
+          linger
+          pull = @state.await(CARRY_WAIT) { @state.stopping? || open_pull }
+          return pull if pull.is_a?(Pulls::Pull)
 
-        @warned = true
-        @state.log(:warn, "capsule #{@settings.capsule} lets all its workers run #{limit} jobs at once, but this worker has " \
-                          "#{@settings.concurrency} handlers: raise capsules[].concurrency in the agent's configuration")
+          stopping = @state.stopping? # read first, because no ack is added after the stop
+          @state.change { settle_pending }
+          return if stopping
+        end
+      end
+
+      # Waits for handlers that are about to end, so that many quick jobs cost one request.
+      def linger
+        @state.await(@started_at + Settler::LINGER - Duration.now) { !@pulls.invited || @state.held.each_value.none?(&:running) }
+      end
+
+      def wanted
+        @pulls.wanted(@state.session, @state.free) if @state.session && !@state.stalled
+      end
+
+      def open_pull
+        withdraw unless @pulls.invited == @state.session
+        return unless (jobs = wanted)
+
+        pull = @pulls.add(jobs, @state.session, @state.slots)
+        @idle_threads -= 1
+        @call.close_idle(keep: 1) unless @pulls.invited
+        add_thread if @pulls.invited && @idle_threads.zero?
+        pull
+      end
+
+      def add_thread
+        @threads << @background.call { work }
+        @idle_threads += 1
+      rescue ThreadError # the process may have no more threads, so the next pull waits for one that is open
+        withdraw
+      end
+
+      # Ends the overlap until a response invites it again.
+      def withdraw
+        @pulls.invited = nil
+        settle_pending
+      end
+
+      def settle_pending
+        @pulls.take_pending.each(&@settle)
+      end
+
+      def perform(pull)
+        response = @call.ask(pull)
+        @pause.reset
+        @state.change do
+          response.invites ? @pulls.invited = pull.session : withdraw
+          @state.confirm(pull.acks.slice!(0..), response.statuses).each(&@settle)
+          finish(pull, response.jobs)
+        end
+      rescue Error => e
+        recover(pull, e)
+      end
+
+      def recover(pull, error)
+        if @state.change { pause_after?(pull, error) }
+          @state.log(:warn, "#{@settings.capsule}: #{error.message}") if error.status == 503
+          @pause.take
+        end
+        @state.change { finish(pull, []) }
+      end
+
+      # The agent may have refused the pull for its acks. If not, it refuses the next one too, which carries none.
+      def pause_after?(pull, error)
+        @state.stop(error) if error.final? && pull.acks.empty? && !@state.stopping?
+        pull.acks.slice!(0..).each(&@settle)
+        withdraw
+        !@state.stopping? && @pulls.count == 1 # pulls that fail together share one pause
+      end
+
+      def finish(pull, jobs)
+        @idle_threads += 1
+        @pulls.finish(pull, jobs) do |first|
+          @state.take(first.jobs, first.session, first.revoked)
+          first.jobs = [] # an idle thread keeps no payloads
+          @started_at = Duration.now
+        end
       end
     end
   end

@@ -9,7 +9,6 @@ module Fairlead
     class Settler
       MAX_LIST = 160 # settlements in a request
       LINGER = 0.001 # seconds that a settlement waits for other handlers to end, so that many quick jobs cost one request
-      ACCEPTED = %w[ok already_settled cancelled].freeze
 
       def initialize(settings, state)
         @state = state
@@ -29,7 +28,7 @@ module Fairlead
       def run
         list = []
         until @state.over? || gather(list).empty?
-          list = record(list, @courier.ask(list))
+          list = @state.confirm(list, @courier.ask(list))
           list.empty? ? @pause.reset : @pause.take
         end
       ensure
@@ -45,20 +44,6 @@ module Fairlead
         end
         list << @ended.pop until @ended.empty? || list.size >= MAX_LIST
         list
-      end
-
-      # Frees the slots of the jobs that were answered, and returns the settlements that have to be sent again.
-      def record(list, statuses)
-        again, answered = list.zip(statuses).partition { |_, status| status == "unavailable" }
-        @state.change do
-          answered.each do |settlement, status|
-            job = @state.held.delete(settlement[:token])
-            next if ACCEPTED.include?(status) || job.revoked
-
-            @state.log(:warn, "#{job} may run again, because its #{settlement[:result]} was not accepted: #{status}")
-          end
-        end
-        again.map(&:first)
       end
     end
   end

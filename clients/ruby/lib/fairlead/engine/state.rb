@@ -2,13 +2,16 @@
 
 require "monitor"
 require_relative "held"
+require_relative "pulls"
 
 module Fairlead
   class Engine
     # What the parts of an engine share. Read and write its attributes inside #change or #await.
     class State
-      # The jobs in hand, by token.
-      attr_reader :held
+      ACCEPTED = %w[ok already_settled cancelled].freeze
+
+      # The jobs in hand, by token, and the open pulls.
+      attr_reader :held, :pulls
 
       # Why the worker ends, unless it was asked to.
       attr_reader :error
@@ -31,7 +34,7 @@ module Fairlead
         @lock = Monitor.new
         @changed = @lock.new_cond
         @held = {}
-        @early = {} # revocations that may have overtaken the answer to the pull
+        @pulls = Pulls.new
         @stopping = @over = @stalled = @drained = false
       end
 
@@ -79,19 +82,33 @@ module Fairlead
         change { @stopping = @over = true }
       end
 
-      # Holds pulled jobs and passes them on, under the lock so that no revocation overtakes them.
-      def take(deliveries, session)
+      # Holds pulled jobs and passes them on, under the lock so that no revocation overtakes them. +revoked+ has those that came first.
+      def take(deliveries, session, revoked)
         change do
           deliveries.each { |delivery, _| held[delivery["token"]] = Held.new(delivery, @settings.lease, session) }
           post(:deliver, deliveries, Process.clock_gettime(Process::CLOCK_REALTIME))
-          @early.each { |token, reason| revoke(token, reason) if held.key?(token) }.clear
+          revoked.each { |token, reason| revoke(token, reason) if held.key?(token) }
         end
+      end
+
+      # Frees the slots of the jobs whose settlements were answered, and returns the settlements that have to be sent again.
+      def confirm(settlements, statuses)
+        again, answered = settlements.zip(statuses).partition { |_, status| status == "unavailable" }
+        change do
+          answered.each do |settlement, status|
+            job = held.delete(settlement[:token])
+            next if ACCEPTED.include?(status) || job.revoked
+
+            log(:warn, "#{job} may run again, because its #{settlement[:result]} was not accepted: #{status}")
+          end
+        end
+        again.map(&:first)
       end
 
       def revoke(token, reason)
         change do
           job = held[token]
-          next @early[token] = reason unless job
+          next pulls.revoke_early(token, reason) unless job
           next unless job.revoke(reason, Duration.now)
 
           log(:warn, "#{job} was revoked: #{job.revoked}")
