@@ -11,6 +11,7 @@ module Fairlead
     # Each open pull has a thread. Of the other threads, the one that has the turn waits until the next pull is due.
     class Puller
       CARRY_WAIT = 0.005 # seconds that an ack waits for a pull to carry it
+      START_TIME = 0.0002 # seconds that it takes, roughly, to start a job in its thread
 
       # +settle+ gets each settlement that needs a request of its own, under the state's lock. +background+ runs its block in a new thread.
       def initialize(settings, state, settle:, background:)
@@ -24,7 +25,7 @@ module Fairlead
         @pulls = state.pulls # the state's lock guards this and what follows
         @threads = [] # beside the one that calls #run
         @idle_threads = 1
-        @started_at = 0.0 # when the latest jobs started
+        @linger_until = 0.0 # the latest jobs have ended by then, if they are quick
       end
 
       # Pulls until the engine stops, and no pull is open.
@@ -63,7 +64,7 @@ module Fairlead
 
       # Waits for handlers that are about to end, so that many quick jobs cost one request.
       def linger
-        @state.await(@started_at + Settler::LINGER - Duration.now) { !@pulls.invited || @state.held.each_value.none?(&:running) }
+        @state.await(@linger_until - Duration.now) { !@pulls.invited || @state.held.each_value.none?(&:running) }
       end
 
       def wanted
@@ -130,8 +131,8 @@ module Fairlead
         @idle_threads += 1
         @pulls.finish(pull, jobs) do |first|
           @state.take(first.jobs, first.session, first.revoked)
+          @linger_until = Duration.now + (Settler::LINGER + (first.jobs.size * START_TIME)).clamp(..CARRY_WAIT)
           first.jobs = [] # an idle thread keeps no payloads
-          @started_at = Duration.now
         end
       end
     end
