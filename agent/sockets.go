@@ -45,7 +45,7 @@ func (a *Agent) listen() (err error) {
 	o.KindPauses, o.KindPurger, o.Waker = a.admin, a.admin, a.admin
 	o.Pipelines = a.steps
 	o.Definitions = a.reporter.Definitions
-	o.RunSchedule = a.scheduler.PublishNow
+	o.RunSchedule, o.SchedulePauses = a.scheduler.PublishNow, a.scheduler
 	o.HasAssignedPlan = func(queue, key string) bool { return a.node.AssignedPlan(queue, key).Plan != "" }
 	// The client is still nil here, but is set before the socket serves.
 	o.MaxStored = func() int64 { return a.node.Client.MaxPayload() }

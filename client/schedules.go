@@ -11,8 +11,8 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
-// The calls in this file always work on the admin socket. Except for RunSchedule, they are safe to repeat, and work on
-// the app socket if the queue sets limits.max_schedules_per_key.
+// The calls in this file always work on the admin socket. Except for RunSchedule, they are safe to repeat. Unless they
+// say otherwise, they work on the app socket if the queue sets limits.max_schedules_per_key.
 
 // When specifies the times at which a schedule publishes its job. Set either Cron or Every.
 type When struct {
@@ -62,6 +62,23 @@ func (c *Client) FindSchedule(ctx context.Context, queue, name, key string) (*ap
 // do not change. It needs the admin socket, and each call publishes another job.
 func (c *Client) RunSchedule(ctx context.Context, queue, name, key string) (*api.Published, error) {
 	return call[api.Published](ctx, c, request{method: http.MethodPost, path: schedulePath(queue, name) + "/run?key=" + url.QueryEscape(key)})
+}
+
+// PauseSchedule keeps a tenant's schedule from publishing until [Client.ResumeSchedule] is called, or the schedule is deleted.
+// Setting the schedule again does not end the pause. The reason is optional, and has up to [api.MaxPauseReason] bytes. It
+// needs the admin socket, and is refused while an agent older than 1.3.0 could lead the queue.
+func (c *Client) PauseSchedule(ctx context.Context, queue, name, key, reason string) (*api.Paused, error) {
+	query := url.Values{"key": {key}}
+	if reason != "" {
+		query.Set("reason", reason)
+	}
+	return call[api.Paused](ctx, c, request{method: http.MethodPost, path: schedulePath(queue, name) + "/pause?" + query.Encode()})
+}
+
+// ResumeSchedule ends the pause of a tenant's schedule. The schedule continues with its next tick, and makes up for none. It
+// needs the admin socket.
+func (c *Client) ResumeSchedule(ctx context.Context, queue, name, key string) (*api.Paused, error) {
+	return call[api.Paused](ctx, c, request{method: http.MethodPost, path: schedulePath(queue, name) + "/resume?key=" + url.QueryEscape(key)})
 }
 
 // Schedules returns a page of a queue's schedules, including those of the configuration file, ordered by tenant and name.

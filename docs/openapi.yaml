@@ -743,6 +743,36 @@ paths:
         "503": {$ref: "#/components/responses/Unavailable"}
         "504": {$ref: "#/components/responses/OutcomeUnknown"}
         default: {$ref: "#/components/responses/Other"}
+  /v1/queues/{queue}/schedules/{name}/pause:
+    parameters: [{$ref: "#/components/parameters/Queue"}, {$ref: "#/components/parameters/ScheduleName"}]
+    post:
+      operationId: pauseSchedule
+      tags: [schedules]
+      x-fairlead-sockets: [admin]
+      summary: "Keep a schedule from publishing, until it is resumed or deleted"
+      parameters: [{$ref: "#/components/parameters/ScheduleKey"}, {$ref: "#/components/parameters/PauseReason"}, {$ref: "#/components/parameters/From"}]
+      responses:
+        "200": {description: "stored; the queue's leader follows within a second", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/Paused"}}}}
+        "400": {$ref: "#/components/responses/BadRequest"}
+        "404": {$ref: "#/components/responses/UnknownSchedule"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/OutcomeUnknown"}
+        default: {$ref: "#/components/responses/Other"}
+  /v1/queues/{queue}/schedules/{name}/resume:
+    parameters: [{$ref: "#/components/parameters/Queue"}, {$ref: "#/components/parameters/ScheduleName"}]
+    post:
+      operationId: resumeSchedule
+      tags: [schedules]
+      x-fairlead-sockets: [admin]
+      summary: "End the pause of a schedule. It continues with its next tick"
+      parameters: [{$ref: "#/components/parameters/ScheduleKey"}]
+      responses:
+        "200": {description: "stored; the queue's leader follows within a second", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/Paused"}}}}
+        "400": {$ref: "#/components/responses/BadRequest"}
+        "404": {$ref: "#/components/responses/UnknownSchedule"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/OutcomeUnknown"}
+        default: {$ref: "#/components/responses/Other"}
   /v1/queues/{queue}/delayed:
     parameters: [{$ref: "#/components/parameters/Queue"}]
     get:
@@ -1860,11 +1890,13 @@ components:
         every: {type: string}
         kind: {type: string}
         dedup: {enum: [unfinished]}
-        next_at: {type: [string, "null"], format: date-time, description: null only if the stored schedule is damaged}
+        next_at: {type: [string, "null"], format: date-time, description: null only if the stored schedule is damaged or missing}
         last_at: {type: [string, "null"], format: date-time, description: the latest tick that has published a job}
         last_error: {type: string, description: "why the latest tick could not be published; empty again when one has been"}
         skipped_at: {type: string, format: date-time, description: "the latest tick, if dedup: unfinished skipped it"}
         blocked_by: {type: string, description: the id of the job that had not ended at skipped_at}
+        paused: {$ref: "#/components/schemas/Said"}
+        missing: {type: boolean, description: "only the pause is left, as when the schedule was removed from the configuration file"}
         options: {type: object, additionalProperties: {type: string}, description: "the headers of the stored publish, by their names in lower case. A user who may not pull from the queue gets no application or trace headers"}
         data: {type: string, description: "the payload, if it is UTF-8; only in the GET of one schedule"}
         data_base64: {type: string, contentEncoding: base64, description: the payload otherwise}
@@ -1888,6 +1920,7 @@ components:
       properties:
         name: {type: string, description: the schedule's}
         next: {type: string, format: date-time, description: when it publishes its next message}
+        paused: {type: boolean, description: it publishes nothing until it is resumed}
     LevelStat:
       type: object
       required: [runnable, priority, waiting, in_flight, delayed, oldest_age_seconds]
@@ -2112,6 +2145,7 @@ components:
         queue: {type: string}
         key: {type: string, description: absent for the whole queue}
         kind: {type: string, description: present if the call named a kind}
+        schedule: {type: string, description: present if the call named a schedule}
         paused: {type: boolean}
         unsnoozed: {type: boolean, description: the resume has ended a snooze}
         note: {type: string, description: why the resume could not look for a snooze}
@@ -2277,6 +2311,18 @@ components:
         paused_keys: {type: array, items: {$ref: "#/components/schemas/PausedKey"}}
         weights: {type: array, items: {$ref: "#/components/schemas/SetWeight"}}
         paused_kinds: {type: array, items: {$ref: "#/components/schemas/PausedKind"}}
+        paused_schedules: {type: array, items: {$ref: "#/components/schemas/PausedSchedule"}}
+    PausedSchedule:
+      type: object
+      required: [name, key, from]
+      properties:
+        name: {type: string}
+        key: {type: string}
+        from: {enum: [api, config], description: where the schedule was defined when it was paused}
+        agent: {type: string}
+        at: {type: string, format: date-time}
+        by: {type: string, description: the user who set it}
+        reason: {type: string}
     PausedKind:
       type: object
       required: [kind]

@@ -19,12 +19,14 @@ type Said struct {
 	Reason string `json:"reason,omitempty"` // only a pause has one
 }
 
-// Paused is the response to a request to pause or resume a queue, a tenant or a kind of job.
+// Paused is the response to a request to pause or resume a queue, a tenant, a kind of job or a schedule.
 type Paused struct {
 	Queue  string  `json:"queue"`
 	Key    *string `json:"key,omitempty"` // nil for the whole queue; "" for the jobs without a key
 	Kind   string  `json:"kind,omitempty"`
 	Paused bool    `json:"paused"`
+	// Schedule is the name of the schedule, whose tenant is Key.
+	Schedule string `json:"schedule,omitempty"`
 	// Unsnoozed is true if a resume has also ended a snooze. If the agent could not check for a snooze, Note says why.
 	Unsnoozed bool   `json:"unsnoozed,omitempty"`
 	Note      string `json:"note,omitempty"`
@@ -93,11 +95,21 @@ type QueueControls struct {
 	Weights    []SetWeight `json:"weights,omitempty"`
 	// PausedKinds is sorted by kind.
 	PausedKinds []PausedKind `json:"paused_kinds,omitempty"`
+	// PausedSchedules is sorted by tenant and name.
+	PausedSchedules []PausedSchedule `json:"paused_schedules,omitempty"`
 }
 
 // PausedKind describes a paused kind of job. Jobs of that kind are not delivered.
 type PausedKind struct {
 	Kind string `json:"kind"`
+	Said
+}
+
+// PausedSchedule describes the pause of a schedule, which then publishes no jobs.
+type PausedSchedule struct {
+	Name string `json:"name"`
+	Key  string `json:"key"`
+	From string `json:"from"` // where the schedule was defined when it was paused; see [Schedule.From]
 	Said
 }
 

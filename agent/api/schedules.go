@@ -33,7 +33,7 @@ type Schedule struct {
 	Every    string `json:"every,omitempty"` // a duration, such as 10m0s
 	Kind     string `json:"kind,omitempty"`
 	Dedup    Dedup  `json:"dedup,omitempty"` // DedupUnfinished, or absent
-	// NextAt is the next scheduled time. It is nil only if the stored schedule is damaged.
+	// NextAt is the next scheduled time. It is nil only if the stored schedule is damaged or Missing.
 	NextAt *time.Time `json:"next_at"`
 	// LastAt is the latest scheduled time at which a job was published, or nil.
 	LastAt *time.Time `json:"last_at"`
@@ -43,6 +43,10 @@ type Schedule struct {
 	// id of the job that had not ended.
 	SkippedAt *time.Time `json:"skipped_at,omitempty"`
 	BlockedBy string     `json:"blocked_by,omitempty"`
+	// Paused says who has paused the schedule, when and why. It is nil unless the schedule is paused.
+	Paused *Said `json:"paused,omitempty"`
+	// Missing is true in a list if only the pause is left, as when the schedule was removed from the configuration file.
+	Missing bool `json:"missing,omitempty"`
 	// Options holds the publish headers that the schedule's jobs get, keyed by their names in lower case.
 	Options map[string]string `json:"options"`
 	// Data is the payload if it is valid UTF-8; otherwise DataBase64 holds it. Only the response to a GET of a single

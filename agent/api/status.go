@@ -219,6 +219,8 @@ type StreamUsage struct {
 type Upcoming struct {
 	Name string    `json:"name"`
 	Next time.Time `json:"next"`
+	// Paused is true if the schedule publishes nothing until it is resumed.
+	Paused bool `json:"paused,omitempty"`
 }
 
 // LevelStat holds the job counts of one priority level of a queue.

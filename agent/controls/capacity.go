@@ -12,7 +12,7 @@ import (
 // space than plans and weights, because an operator needs them in an emergency.
 const (
 	settingsShare = 0.75  // for a new plan or weight
-	pausesShare   = 0.875 // for a new pause of a tenant or a kind
+	pausesShare   = 0.875 // for a new pause of a tenant, a kind or a schedule
 )
 
 // syncRecord is the key of a dummy record. Writing it forces this agent's mirror of the bucket to catch up.
@@ -36,7 +36,7 @@ func (s *Store) checkCapacity(ctx context.Context, record string) error {
 		return nil
 	}
 	share := settingsShare
-	if strings.HasPrefix(record, pausePrefix) || strings.HasPrefix(record, kindPrefix) {
+	if strings.HasPrefix(record, pausePrefix) || strings.HasPrefix(record, kindPrefix) || strings.HasPrefix(record, schedulePrefix) {
 		share = pausesShare
 	}
 	used, size, err := b.Usage(ctx)

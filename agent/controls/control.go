@@ -17,6 +17,8 @@ const (
 	planPrefix   = "plan."
 	// kindPrefix must not begin with pausePrefix, under which agents up to 0.6.0 expect only queues and tenants.
 	kindPrefix = "kindpause."
+	// schedulePrefix must not begin with "schedule." or "schedules.", which hold the progress of schedules.
+	schedulePrefix = "schedulepause."
 )
 
 // Pause returns the name of the bucket record that pauses a queue, or one tenant in that queue. Pass a nil key for the
@@ -46,6 +48,8 @@ type Control struct {
 	Kind   string           // "" unless the control is the pause of a kind
 	Weight fairshare.Weight // 0 unless the control is a weight
 	Plan   string           // "" unless the control is a plan
+	// schedule is the name of the paused schedule, or "". from says where that schedule was defined.
+	schedule, from string
 	// Said names the agent through which the control was last set, and the time by that agent's clock. It is zero if
 	// that is unknown.
 	api.Said
@@ -55,6 +59,7 @@ type Control struct {
 type value struct {
 	Weight json.Number `json:"weight,omitempty"`
 	Plan   string      `json:"plan,omitempty"`
+	From   string      `json:"from,omitempty"` // where a paused schedule was defined
 	api.Said
 }
 
@@ -71,6 +76,14 @@ func decodeControl(e bucket.Entry) (c Control, err error) {
 	queue, token, ofKey := strings.Cut(rest, ".") // names of queues have no dots
 	isWeight, isPlan := strings.HasPrefix(e.Key, weightPrefix), strings.HasPrefix(e.Key, planPrefix)
 	c.Queue = queue
+	if strings.HasPrefix(e.Key, schedulePrefix) {
+		var name string
+		token, name, _ = strings.Cut(token, ".")
+		c.schedule, _ = names.DecodeKey(name)
+		if c.schedule == "" {
+			return c, errName
+		}
+	}
 	if strings.HasPrefix(e.Key, kindPrefix) {
 		c.Kind = decodeKind(token)
 		if c.Kind == "" {
@@ -87,7 +100,7 @@ func decodeControl(e bucket.Entry) (c Control, err error) {
 	}
 	var v value
 	if json.Unmarshal(e.Value, &v) == nil {
-		c.Said = v.Said
+		c.Said, c.from = v.Said, v.From
 		c.Weight, _ = fairshare.ParseWeight(string(v.Weight))
 	}
 	if isPlan {

@@ -1,5 +1,5 @@
-// Package controls stores the settings that operators apply to all agents at once: the pauses of queues, tenants
-// and kinds, and the weights and plans that override those from configuration files and jobs.
+// Package controls stores the settings that operators apply to all agents at once: the pauses of queues, tenants,
+// kinds and schedules, and the weights and plans that override those from configuration files and jobs.
 //
 // # Records
 //
@@ -10,6 +10,8 @@
 //	kindpause.<queue>.<kind> the kind of job is paused in that queue
 //	weight.<queue>.<key>     the tenant's weight in that queue
 //	plan.<queue>.<key>       the tenant's plan in that queue
+//
+//	schedulepause.<queue>.<key>.<name>   the tenant's schedule is paused in that queue
 //
 // The key is encoded as in subjects ([names.EncodeKey]), and "_" is the tenant of jobs without a key. A record says
 // who wrote it, when and why, but only for information. A pause applies whenever its record exists, whatever the

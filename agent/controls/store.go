@@ -69,10 +69,11 @@ type Store struct {
 func New(b Bucket, agent string, log hclog.Logger, follow func(queue string)) *Store {
 	s := &Store{bucket: b, agent: agent, log: log, follow: follow}
 	if durable, ok := b.(durableBucket); ok {
-		durable.KeepDeleted(pausePrefix, kindPrefix, weightPrefix, planPrefix)
+		durable.KeepDeleted(pausePrefix, kindPrefix, schedulePrefix, weightPrefix, planPrefix)
 	}
 	b.Subscribe(pausePrefix, s.recordChanged)
 	b.Subscribe(kindPrefix, s.recordChanged)
+	b.Subscribe(schedulePrefix, s.recordChanged)
 	b.Subscribe(weightPrefix, s.recordChanged)
 	return s
 }
@@ -106,6 +107,9 @@ func (s *Store) Known() {
 	if kinds := len(s.bucket.List(kindPrefix)); len(pauses)+len(weights)+kinds > 0 {
 		s.log.Info("operators set these controls before this agent started", "paused_queues", queues, "paused_keys", len(pauses)-queues, "weights", len(weights), "paused_kinds", kinds)
 	}
+	if schedules := len(s.bucket.List(schedulePrefix)); schedules > 0 {
+		s.log.Info("operators paused schedules before this agent started", "paused_schedules", schedules)
+	}
 }
 
 // logChange logs that a pause or a weight was set or removed. The last argument is false for a removal.
@@ -116,6 +120,9 @@ func (s *Store) logChange(c Control, isWeight, set bool) {
 	}
 	if c.Kind != "" {
 		log, begins, ends = log.With("kind", c.Kind), "a kind is paused: its jobs are not delivered", "a kind is resumed"
+	}
+	if c.schedule != "" {
+		log, begins, ends = log.With("schedule", c.schedule), "a schedule is paused: it publishes no jobs", "a schedule is no longer paused"
 	}
 	if isWeight {
 		begins, ends = "the weight of a tenant is overridden", "the weight of a tenant is no longer overridden"
@@ -147,10 +154,13 @@ func (s *Store) Queue(name string) api.QueueControls {
 // loadQueue reads a queue's pauses and weight overrides from this agent's in-memory copy of the bucket. Its cost is
 // proportional to the number of records in the whole bucket.
 func (s *Store) loadQueue(name string) (q api.QueueControls) {
-	for _, e := range slices.Concat(s.bucket.List(pausePrefix+name), s.bucket.List(kindPrefix+name), s.bucket.List(weightPrefix+name)) { // sorted below
+	list := func(prefix string) []bucket.Entry { return s.bucket.List(prefix + name) }
+	for _, e := range slices.Concat(list(pausePrefix), list(kindPrefix), list(schedulePrefix), list(weightPrefix)) { // sorted below
 		c, err := decodeControl(e)
 		switch {
 		case err != nil || c.Queue != name:
+		case c.schedule != "":
+			q.PausedSchedules = append(q.PausedSchedules, api.PausedSchedule{Name: c.schedule, Key: *c.Key, From: cmp.Or(c.from, api.ScheduleFromAPI), Said: c.Said})
 		case c.Kind != "":
 			q.PausedKinds = append(q.PausedKinds, api.PausedKind{Kind: c.Kind, Said: c.Said})
 		case c.Key == nil:
@@ -163,6 +173,9 @@ func (s *Store) loadQueue(name string) (q api.QueueControls) {
 	}
 	slices.SortFunc(q.PausedKeys, func(a, b api.PausedKey) int { return cmp.Compare(a.Key, b.Key) })
 	slices.SortFunc(q.PausedKinds, func(a, b api.PausedKind) int { return cmp.Compare(a.Kind, b.Kind) })
+	slices.SortFunc(q.PausedSchedules, func(a, b api.PausedSchedule) int {
+		return cmp.Or(cmp.Compare(a.Key, b.Key), cmp.Compare(a.Name, b.Name))
+	})
 	slices.SortFunc(q.Weights, func(a, b api.SetWeight) int { return cmp.Compare(a.Key, b.Key) })
 	return q
 }

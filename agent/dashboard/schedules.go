@@ -29,6 +29,8 @@ type schedule struct {
 	LastError string     `json:"last_error,omitempty"`
 	SkippedAt *time.Time `json:"skipped_at,omitempty"`
 	BlockedBy string     `json:"blocked_by,omitempty"`
+	Paused    *api.Said  `json:"paused,omitempty"`
+	Missing   bool       `json:"missing,omitempty"`
 }
 
 // tenantSchedules holds the tenant's schedules in the response of /profile.
@@ -47,7 +49,7 @@ func (h *handler) findSchedules(ctx context.Context, def *config.Queue, key stri
 		return tenantSchedules{Error: err.Error()}
 	}
 	for _, s := range list.Schedules {
-		found.List = append(found.List, schedule{s.Name, s.From, s.Cron, s.Timezone, s.Every, s.NextAt, s.LastAt, s.LastError, s.SkippedAt, s.BlockedBy})
+		found.List = append(found.List, schedule{s.Name, s.From, s.Cron, s.Timezone, s.Every, s.NextAt, s.LastAt, s.LastError, s.SkippedAt, s.BlockedBy, s.Paused, s.Missing})
 	}
 	found.More = list.Next != ""
 	return found

@@ -25,9 +25,13 @@ const FeatureCostBurst = "cost_burst"
 // that would start those jobs from leading.
 const FeaturePausedKinds = "paused_kinds"
 
+// FeaturePausedSchedules is the name of the journal feature for paused schedules. It adds no operation, and only keeps
+// agents that would publish their jobs from leading.
+const FeaturePausedSchedules = "paused_schedules"
+
 // KnownFeatures returns the names of the features that this version understands.
 func KnownFeatures() []string {
-	return []string{FeatureIsolation, FeatureLocks, FeatureCostBurst, FeaturePausedKinds}
+	return []string{FeatureIsolation, FeatureLocks, FeatureCostBurst, FeaturePausedKinds, FeaturePausedSchedules}
 }
 
 // Equal reports whether f and o have the same Required flag, and the same names in the same order.

@@ -78,6 +78,8 @@ func (l *leader) handleOptional(d *Do, reply func(*Answer)) bool {
 		l.permit(locksFeature, Answer{Locks: true}, reply)
 	case d.PauseKinds:
 		l.permit(pausedKindsFeature, Answer{Granted: true}, reply)
+	case d.PauseSchedules:
+		l.permit(pausedSchedulesFeature, Answer{Granted: true}, reply)
 	case d.PurgeKind != nil:
 		l.handlePurge(d.PurgeKind, reply)
 	case d.Wake != nil:

@@ -47,6 +47,7 @@ const (
 	locksFeature
 	costBurstFeature
 	pausedKindsFeature
+	pausedSchedulesFeature
 	featureCount
 )
 
@@ -71,6 +72,11 @@ var features = [featureCount]feature{
 	pausedKindsFeature: {
 		name:    journal.FeaturePausedKinds,
 		inUse:   func(q *queue.Queue, _ time.Time) bool { return q.HasPausedKinds() },
+		inherit: func(*queue.Queue, uint64) {}, // the pauses come from the bucket
+	},
+	pausedSchedulesFeature: {
+		name:    journal.FeaturePausedSchedules,
+		inUse:   func(q *queue.Queue, _ time.Time) bool { return q.HasPausedSchedules() },
 		inherit: func(*queue.Queue, uint64) {}, // the pauses come from the bucket
 	},
 }

@@ -256,6 +256,8 @@ type Do struct {
 
 	// PauseKinds asks whether kinds may be paused.
 	PauseKinds bool `json:"pause_kinds,omitempty"`
+	// PauseSchedules asks whether schedules may be paused.
+	PauseSchedules bool `json:"pause_schedules,omitempty"`
 	// PurgeKind is a purge with a kind. In the field Purge, an older leader would ignore the kind and remove everything.
 	PurgeKind *Purge `json:"purge_kind,omitempty"`
 	// Wake ends backoffs and snoozes.
@@ -335,7 +337,7 @@ type Answer struct {
 	Locks     bool              `json:"locks,omitempty"`    // to Do.Locks: every agent that could lead supports locks
 	Delivery  *DeliveryAnswer   `json:"delivery,omitempty"` // to Do.Delivery; nil from an older leader
 	Ended     []uint64          `json:"ended,omitempty"`    // to Do.Ended
-	Granted   bool              `json:"granted,omitempty"`  // to Do.PauseKinds and Do.PurgeKind; false from an older leader
+	Granted   bool              `json:"granted,omitempty"`  // to Do.PauseKinds, Do.PauseSchedules and Do.PurgeKind; false from an older leader
 	Woken     *queue.Woken      `json:"woken,omitempty"`    // to Do.Wake; nil from an older leader
 	Outcomes  *queue.Outcomes   `json:"outcomes,omitempty"` // to Do.Outcomes; nil from an older leader
 	Steps     *StepAnswer       `json:"steps,omitempty"`    // to Do.Steps; nil from an older leader

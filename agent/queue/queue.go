@@ -73,6 +73,8 @@ type Queue struct {
 	paused    bool                        // an operator has paused the whole queue
 	pauses    map[string]bool             // tenants that an operator has paused
 	weights   map[string]fairshare.Weight // tenant weights that operators have set
+	// hasPausedSchedules affects no job. The leader needs it to require a journal feature.
+	hasPausedSchedules bool
 
 	assigned func(key string) string // see NewAssigned
 }

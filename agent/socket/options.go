@@ -32,6 +32,8 @@ type Options struct {
 	Schedules Schedules
 	// RunSchedule publishes one job of a tenant's schedule now. If it is nil, that call is refused.
 	RunSchedule func(ctx context.Context, def *config.Queue, key, name string) (*api.Published, error)
+	// SchedulePauses pauses and resumes schedules. If it is nil, those calls are refused.
+	SchedulePauses schedulePauses
 	// Events stores emitted events for the subscribed queues.
 	Events Events
 	// DeadLetters summarises dead letters and purges them by filter. If it is nil, those calls are refused.

@@ -68,6 +68,8 @@ var routes = []route{
 
 	{method: "GET", path: "/v1/workers", faces: onAdmin, serve: (*exchange).handleListWorkers},
 	{method: "POST", path: "/v1/queues/{}/schedules/{}/run", faces: onAdmin, params: []string{"key"}, serve: (*exchange).handleRunSchedule},
+	{method: "POST", path: "/v1/queues/{}/schedules/{}/pause", faces: onAdmin, params: []string{"key", "reason"}, serve: (*exchange).handlePauseSchedule},
+	{method: "POST", path: "/v1/queues/{}/schedules/{}/resume", faces: onAdmin, params: []string{"key"}, serve: (*exchange).handleResumeSchedule},
 	{method: "GET", path: "/v1/queues/{}/delayed", faces: onAdmin, params: []string{"max"}, serve: (*exchange).handleListDelayed},
 	{method: "DELETE", path: "/v1/queues/{}/delayed/{}", faces: onAdmin, serve: (*exchange).handleCancelDelayed},
 	{method: "GET", path: "/v1/queues/{}/dead", faces: onAdmin, params: withDeadFilters("max", "after"), serve: (*exchange).handleListDead},

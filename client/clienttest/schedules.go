@@ -58,6 +58,8 @@ func (q *queue) setSchedule(_ http.ResponseWriter, r *http.Request, names []stri
 	stored.Data, stored.DataBase64 = api.Text(data)
 	q.agent.update(func() {
 		if at, found := slices.BinarySearchFunc(q.agent.schedules, s, compareSchedules); found {
+			s.Paused = q.agent.schedules[at].Paused
+			stored.Paused = s.Paused
 			q.agent.schedules[at] = stored
 		} else {
 			q.agent.schedules = slices.Insert(q.agent.schedules, at, stored)
@@ -78,6 +80,24 @@ func (q *queue) schedule(w http.ResponseWriter, r *http.Request, names []string)
 			w.WriteHeader(http.StatusNoContent)
 		default:
 			out = q.agent.schedules[at]
+		}
+	})
+	return out, fault
+}
+
+// pauseSchedule handles the requests to pause and to resume a schedule.
+func (q *queue) pauseSchedule(_ http.ResponseWriter, r *http.Request, names []string) (_ any, fault *api.Error) {
+	wanted := api.Schedule{Queue: q.name(), Key: r.URL.Query().Get("key"), Name: names[1]}
+	out := api.Paused{Queue: q.name(), Key: &wanted.Key, Schedule: wanted.Name, Paused: strings.HasSuffix(r.URL.Path, "/pause")}
+	if out.Paused {
+		out.Said = pausedBy(r)
+		wanted.Paused = new(out.Said)
+	}
+	q.agent.update(func() {
+		if at, found := slices.BinarySearchFunc(q.agent.schedules, wanted, compareSchedules); found {
+			q.agent.schedules[at].Paused = wanted.Paused
+		} else {
+			fault = &api.Error{Code: api.CodeUnknownSchedule, Message: "there is no schedule " + strconv.Quote(wanted.Name)}
 		}
 	})
 	return out, fault

@@ -73,6 +73,16 @@ export const changeKind = (queue, { kind, running, paused = false }) => open(`Ki
   return `${queue.name}/kinds/${encodeURIComponent(kind)}`;
 }, visible(kind), paused)]);
 
+export const changeSchedule = (queue, key, { name, paused }) => open(`Schedule ${visible(name)} of ${queue}`, { tenant: keyName(key) }, '', [
+  [paused ? 'Resume' : 'Pause', async () => {
+    if (name === '.' || name === '..') throw new Error('A browser cannot send this schedule’s name: use the command line.');
+    const reason = document.getElementById('reason')?.value.trim();
+    const query = new URLSearchParams({ key, ...(reason && { reason }) });
+    await call('POST', `${queue}/schedules/${encodeURIComponent(name)}/${paused ? 'resume' : 'pause'}?${query}`);
+    return `${visible(name)} ${paused ? 'is not paused any more. It continues with its next tick' : 'is paused. It publishes nothing until you resume it'}.`;
+  }],
+]);
+
 const assignPlan = (queue, tenant, name) => ['Assign a plan…', async () => {
   const plan = prompt(`Plan of ${name}: ${tenant.plans.join(', ')}. Leave it empty to remove the assignment.`, tenant.plan ?? '');
   if (plan === null) return '';

@@ -23,7 +23,7 @@ export interface Profile {
   waiting: number; in_flight: number; in_flight_limit?: number; delayed: number; dead: number; budgets: Budget[]; held_back: HeldBack[];
   schedules?: Schedule[]; more_schedules?: boolean; schedules_error?: string; storage?: Holding[];
 }
-export interface Schedule { name: string; from: string; cron?: string; timezone?: string; every?: string; next_at?: string; last_at?: string; last_error?: string; skipped_at?: string; blocked_by?: string }
+export interface Schedule { name: string; from: string; cron?: string; timezone?: string; every?: string; next_at?: string; last_at?: string; last_error?: string; skipped_at?: string; blocked_by?: string; paused?: Pause; missing?: boolean }
 export interface WorkerJob { queue: string; seq: number; key: string; id?: string; kind?: string; running_seconds: number; revoked?: string }
 export interface Worker {
   host?: string; pid?: number; no_session?: boolean; connected_seconds: number; slots: number; running: number; acks: number; failures: number; jobs: WorkerJob[];

@@ -104,6 +104,9 @@ func printQueue(w io.Writer, q *api.QueueStatus) {
 	for _, p := range q.Controls.PausedKinds {
 		fmt.Fprintf(w, "paused: kind %s%s\n", printable(p.Kind), formatSetBy(p.Said))
 	}
+	if n := len(q.Controls.PausedSchedules); n > 0 {
+		fmt.Fprintf(w, "paused: %s; fairlead schedules list %s shows which\n", countOf(n, "schedule"), printable(q.Name))
+	}
 	for _, h := range q.HeldBack {
 		fmt.Fprintln(w, printable(h.Says))
 	}
@@ -182,7 +185,11 @@ func printSchedules(w io.Writer, q *api.QueueStatus) {
 	fmt.Fprintln(w)
 	t := newTable(w, "SCHEDULE", "NEXT")
 	for _, s := range q.Schedules {
-		t.row(s.Name, s.Next.UTC().Format("2006-01-02 15:04:05Z"))
+		next := s.Next.UTC().Format("2006-01-02 15:04:05Z")
+		if s.Paused {
+			next = "paused"
+		}
+		t.row(s.Name, next)
 	}
 	t.flush()
 }

@@ -26,6 +26,8 @@ var selectingFlags = map[string][]string{
 	"resume":           {"key", "kind"},
 	"schedules delete": {"key"},
 	"schedules list":   {"key"},
+	"schedules pause":  {"key"},
+	"schedules resume": {"key"},
 	"schedules run":    {"key"},
 	"schedules show":   {"key"},
 	"signal":           {"id", "key", "seq"},

@@ -21,9 +21,9 @@ import (
 
 func (a *app) schedulesCommand() *cobra.Command {
 	command := &cobra.Command{
-		Use:     "schedules list|show|set|run|delete QUEUE",
+		Use:     "schedules list|show|set|run|pause|resume|delete QUEUE",
 		Aliases: []string{"schedule"},
-		Short:   "Show, set, run or delete the schedules of a queue",
+		Short:   "Show, set, run, pause or delete the schedules of a queue",
 		Long: `A schedule publishes a recurring job. Each schedule has a name, and different tenants can use the
 same name. The list also includes schedules that are defined in the configuration file. To change
 one of those schedules, edit the file.`,
@@ -31,7 +31,8 @@ one of those schedules, edit the file.`,
   fairlead schedules list reports --key acme
   fairlead schedules delete reports weekly --key acme`,
 	}
-	command.AddCommand(a.schedulesListCommand(), a.schedulesShowCommand(), a.schedulesSetCommand(), a.schedulesRunCommand(), a.schedulesDeleteCommand())
+	command.AddCommand(a.schedulesListCommand(), a.schedulesShowCommand(), a.schedulesSetCommand(), a.schedulesRunCommand(),
+		a.schedulesPauseCommand(), a.schedulesResumeCommand(), a.schedulesDeleteCommand())
 	return command
 }
 
@@ -81,7 +82,7 @@ func printScheduleList(w io.Writer, list *api.ScheduleList) {
 	t := newTable(w, "TENANT", "NAME", "WHEN", "FROM", "NEXT", "LAST", "ERROR")
 	for i := range list.Schedules {
 		s := &list.Schedules[i]
-		t.row(keyName(s.Key), s.Name, scheduleTimes(s), s.From, formatTick(s.NextAt), formatTick(s.LastAt), cmp.Or(describeSkip(s), firstLine(s.LastError)))
+		t.row(keyName(s.Key), s.Name, scheduleTimes(s), s.From, formatNextTick(s), formatTick(s.LastAt), cmp.Or(describeSchedulePause(s), describeSkip(s), firstLine(s.LastError)))
 	}
 	t.flush()
 	if list.Next != "" {
@@ -100,6 +101,9 @@ func describeSkip(s *api.Schedule) string {
 func scheduleTimes(s *api.Schedule) string {
 	if s.Every != "" {
 		return "every " + s.Every
+	}
+	if s.Missing {
+		return "-"
 	}
 	return strings.TrimSpace(s.Cron + " " + s.Timezone)
 }
@@ -135,7 +139,8 @@ func printSchedule(w io.Writer, s *api.Schedule) {
 	line("tenant", s.Key)
 	line("when", scheduleTimes(s))
 	line("from", s.From)
-	line("next", formatTick(s.NextAt))
+	line("state", describeSchedulePause(s))
+	line("next", formatNextTick(s))
 	line("last", formatTick(s.LastAt))
 	line("error", s.LastError)
 	line("latest tick", describeSkip(s))

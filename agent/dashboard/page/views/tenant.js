@@ -119,7 +119,7 @@ export function tenantView(overview, queue, query) {
       tenant ? figures(queue, tenant) : false,
       profile && planCard(profile, overview.at),
       profile?.storage && storageCard(profile.storage),
-      profile && schedulesCard(profile, overview.at),
+      profile && schedulesCard(queue.name, key, profile, overview.at),
       h('div.pair', {}, ...tenantCharts(queue, key)),
       jobList(queue, query, overview.at),
     ],

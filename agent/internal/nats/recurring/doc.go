@@ -31,6 +31,7 @@
 //   - A deleted schedule stays deleted through a crash of NATS, within the limits of package tombstones.
 //   - Progress is stored even when the stream is full. The text of an error may then be truncated.
 //   - A refused tick is retried until the next tick replaces it, and delays no other schedule.
+//   - A paused schedule publishes nothing. The runner marks its ticks as handled, so none is left for after the pause.
 //   - Only the leader keeps state for each schedule, and that state has no payload. A queue that has never had a
 //     schedule in the stream costs one request in each term.
 //   - Older agents can read and write the progress record of the configuration file's schedules, and use the same job

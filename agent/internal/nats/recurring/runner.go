@@ -50,6 +50,8 @@ type Runner struct {
 	Publish func(ctx context.Context, def *config.Queue, s *Schedule, id string) error
 	// Unfinished reports whether a tenant has an unfinished job with an id.
 	Unfinished func(ctx context.Context, def *config.Queue, key, id string) (bool, error)
+	// Pauses, if not nil, returns the current pauses of the queue's schedules. It is called concurrently, and must not block.
+	Pauses func() Pauses
 	// Report, if not nil, receives the state of the source after each poll, and the zero State when the leader's term
 	// ends.
 	Report func(ctx context.Context, s State)
@@ -103,6 +105,7 @@ type term struct {
 	table   timetable.Table
 	polled  time.Time // the wall-clock time of the last poll
 	rebuilt time.Time
+	paused  map[timetable.Ref]bool // the schedules that were paused at the last poll
 }
 
 // lead processes each schedule on a new goroutine when it becomes due, and polls for changed schedules. It stops when
@@ -174,6 +177,7 @@ func (t *term) poll(ctx context.Context) {
 	if err != nil {
 		t.Warn("the schedules cannot be read; trying again", "queue", t.def.Name, "error", err)
 	}
+	t.wakeNewlyPaused(now)
 	next := t.table.Next()
 	due := t.table.Running() > 0 || !next.IsZero() && !next.After(now)
 	t.report(ctx, State{Leads: true, Count: count, Due: due, Failing: min(t.table.Failing(), count), Err: err})
@@ -181,6 +185,28 @@ func (t *term) poll(ctx context.Context) {
 	differs := t.table.Len() < count || t.table.Len() > 2*count+rebuildSlack
 	if err == nil && differs && now.Sub(t.rebuilt) >= rebuildInterval {
 		t.rebuild(now)
+	}
+}
+
+// pauses returns the current pauses of the queue's schedules.
+func (r *Runner) pauses() Pauses {
+	if r.Pauses == nil {
+		return nil
+	}
+	return r.Pauses()
+}
+
+// wakeNewlyPaused runs each schedule that was paused since the last poll. A failing one would otherwise count as failing
+// until its backoff ends. A pause of the other source's schedule only costs a read.
+func (t *term) wakeNewlyPaused(now time.Time) {
+	before := t.paused
+	t.paused = map[timetable.Ref]bool{}
+	for _, p := range t.pauses() {
+		ref := timetable.Ref{Key: p.Key, Name: p.Name}
+		t.paused[ref] = true
+		if !before[ref] && t.table.Failing() > 0 {
+			t.table.Wake(ref, now, false)
+		}
 	}
 }
 
@@ -223,7 +249,9 @@ func (t *term) run(ctx context.Context, def *config.Queue, run timetable.Run) ti
 	if s.Progress.HasRecentClaim(now, def.DedupWindow) {
 		horizon = time.Time{}
 	}
-	if tick := s.Progress.Due(s.Times, now, horizon); !tick.IsZero() {
+	if t.pauses().Of(s) != nil {
+		s.passOver(now)
+	} else if tick := s.Progress.Due(s.Times, now, horizon); !tick.IsZero() {
 		result = t.publishTick(ctx, def, s, tick)
 	}
 	if result == tickOutdated {

@@ -30,6 +30,8 @@ type Schedule struct {
 	// written the schedule.
 	SetAt time.Time `json:"set_at,omitzero"`
 
+	configured bool // it comes from the configuration file
+
 	// These fields describe the stream message that the schedule was read from.
 	revision        uint64 // the message's sequence
 	storedAt        time.Time

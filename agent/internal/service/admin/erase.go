@@ -10,6 +10,7 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/broker/wire"
 	"github.com/fairlead/fairlead/agent/controls"
+	"github.com/fairlead/fairlead/agent/internal/nats/recurring"
 	"github.com/fairlead/fairlead/agent/internal/service/apierror"
 	"github.com/fairlead/fairlead/agent/internal/service/node/leadercall"
 	"github.com/fairlead/fairlead/agent/internal/service/steps"
@@ -74,7 +75,7 @@ func (svc *Service) Erase(ctx context.Context, name, key string) (*api.Erased, e
 	if err := svc.awaitOverwrites(ctx, name, key, overwriting); err != nil {
 		return nil, apierror.PartialErase(err)
 	}
-	for _, record := range []string{controls.Plan(name, key), controls.Weight(name, key), controls.Pause(name, &key)} {
+	for _, record := range append(svc.schedulePauses(&def, key), controls.Plan(name, key), controls.Weight(name, key), controls.Pause(name, &key)) {
 		if err := svc.node.Controls.Unset(ctx, record); err != nil {
 			return nil, apierror.PartialErase(apierror.Control(err))
 		}
@@ -106,6 +107,17 @@ func (svc *Service) eraseSchedules(ctx context.Context, done *api.Erased) (err e
 		return apierror.Schedule(&config.Queue{Name: done.Queue}, err)
 	}
 	return svc.awaitTicks(ctx, done.Queue, done.Key)
+}
+
+// schedulePauses returns the records that pause a tenant's schedules, except for the schedules in the configuration file.
+func (svc *Service) schedulePauses(def *config.Queue, key string) (records []string) {
+	pauses := recurring.Pauses(svc.node.Controls.Queue(def.Name).PausedSchedules)
+	for _, p := range pauses.Outside(recurring.ConfiguredSchedules(svc.node.Client.Bucket(), def)) {
+		if p.Key == key {
+			records = append(records, controls.SchedulePause(def.Name, key, p.Name))
+		}
+	}
+	return records
 }
 
 // awaitTicks waits for any jobs that a tenant's deleted schedules were still publishing, until the queue's leader has

@@ -8,9 +8,13 @@
 //
 //   - The job of a tick takes the same path as an app's publish, with the same limits and metrics.
 //   - The API cannot set a schedule with the name of a configured one.
+//   - A pause is a record of package controls, so it lasts however the schedule is set again. A resume publishes no tick
+//     from before it.
 //
 // # Non-guarantees
 //
 //   - The counts of schedules in a status can be a few seconds old.
 //   - Only the status at a queue's leader says that schedules which were set through the API are overdue.
+//   - A pause or a resume takes effect when the leader's agent sees it, usually within milliseconds.
+//   - An older agent that deletes a paused schedule leaves the pause, which is then listed without a schedule.
 package cron

@@ -53,18 +53,26 @@ func (sc *Scheduler) SetSchedule(ctx context.Context, def *config.Queue, s recur
 		// Ignore the error: setting a schedule must work without a leader, and each tick sends the plan again.
 		_, _ = sc.node.AskAboutTenant(ctx, def.Name, leader.Tenant{Plan: named})
 	}
-	return new(describeSchedule(def, stored, api.ScheduleFromAPI)), nil
+	return new(sc.describe(def, stored, api.ScheduleFromAPI)), nil
 }
 
-// find returns the schedule that ref identifies, and where it was defined. It checks the configuration file first, and
-// then the schedules that were set through the API.
+// find is like lookUp, but fails if there is no such schedule.
 func (sc *Scheduler) find(ctx context.Context, def *config.Queue, ref timetable.Ref) (s *recurring.Schedule, from string, err error) {
+	if s, from, err = sc.lookUp(ctx, def, ref); s == nil {
+		return nil, "", cmp.Or(err, unknownSchedule(def, ref))
+	}
+	return s, from, nil
+}
+
+// lookUp returns the schedule that ref identifies, or nil, and where it was defined. It checks the configuration file
+// first, and then the schedules that were set through the API.
+func (sc *Scheduler) lookUp(ctx context.Context, def *config.Queue, ref timetable.Ref) (s *recurring.Schedule, from string, err error) {
 	file := recurring.ConfiguredSchedules(sc.node.Client.Bucket(), def)
 	if i := slices.IndexFunc(file, func(s *recurring.Schedule) bool { return s.Ref == ref }); i >= 0 {
 		return file[i], api.ScheduleFromConfig, nil
 	}
 	if s, err = sc.node.Client.Schedules(def.Name).Get(ctx, ref); s == nil {
-		return nil, "", cmp.Or(apierror.Schedule(def, err), unknownSchedule(def, ref))
+		return nil, "", apierror.Schedule(def, err)
 	}
 	return s, api.ScheduleFromAPI, nil
 }
@@ -75,24 +83,31 @@ func (sc *Scheduler) Schedule(ctx context.Context, def *config.Queue, ref timeta
 	if err != nil {
 		return nil, err
 	}
-	shown := describeSchedule(def, s, from)
+	shown := sc.describe(def, s, from)
 	shown.Data, shown.DataBase64 = api.Text(s.Data)
 	return &shown, nil
 }
 
-// DeleteSchedule deletes a schedule that was set through the API. It returns an error for a schedule that only the
+// DeleteSchedule deletes a schedule that was set through the API, and ends its pause. It returns an error for a schedule that only the
 // configuration file defines. It tries the deletion first, because the API might have stored a schedule before one with
 // the same name was added to the configuration.
 func (sc *Scheduler) DeleteSchedule(ctx context.Context, def *config.Queue, ref timetable.Ref) error {
 	found, err := sc.node.Client.Schedules(def.Name).Delete(ctx, ref)
-	if found || err != nil {
+	if err != nil {
 		return apierror.Schedule(def, err)
+	}
+	// If the schedule is gone already, an earlier call may have failed before it ended the pause.
+	left := sc.pauses(def.Name).Of(&recurring.Schedule{Ref: ref})
+	if found || left != nil && left.From == api.ScheduleFromAPI {
+		if err := sc.endPauseOfDeleted(ctx, def, ref); found || err != nil {
+			return err
+		}
 	}
 	return cmp.Or(checkNotConfigured(def, ref.Name), unknownSchedule(def, ref))
 }
 
 // ListSchedules returns one page of a queue's schedules, without their payloads. It merges the configured schedules
-// with those that were set through the API.
+// with those that were set through the API, and with the pauses that have no schedule.
 func (sc *Scheduler) ListSchedules(ctx context.Context, def *config.Queue, q api.ScheduleQuery) (*api.ScheduleList, error) {
 	after, err := parseScheduleCursor(q.After)
 	if err != nil {
@@ -104,6 +119,9 @@ func (sc *Scheduler) ListSchedules(ctx context.Context, def *config.Queue, q api
 	if err != nil {
 		return nil, apierror.Schedule(def, err)
 	}
+	// Such a pause is listed like a stored schedule. Reading it then shows whether the schedule exists.
+	pauses := sc.pausesOutsideFile(def)
+	refs = withPaused(refs, pauses, q.Key, after.Ref)
 	places, file := []listPosition{}, map[timetable.Ref]*recurring.Schedule{}
 	for _, ref := range refs {
 		places = append(places, listPosition{ref, api.ScheduleFromAPI})
@@ -128,10 +146,27 @@ func (sc *Scheduler) ListSchedules(ctx context.Context, def *config.Queue, q api
 			s, stored = stored[0], stored[1:]
 		}
 		if s != nil { // nil if the schedule was deleted in the meantime
-			list.Schedules = append(list.Schedules, describeSchedule(def, s, place.from))
+			list.Schedules = append(list.Schedules, sc.describe(def, s, place.from))
+		} else if p := pauses.Of(&recurring.Schedule{Ref: place.Ref}); p != nil {
+			list.Schedules = append(list.Schedules, api.Schedule{
+				Queue: def.Name, Name: p.Name, Key: p.Key, From: p.From, Paused: &p.Said, Missing: true, Options: map[string]string{},
+			})
 		}
 	}
 	return list, nil
+}
+
+// withPaused returns the sorted refs together with those of the tenant's pauses that follow the given position. A nil key
+// selects all tenants.
+func withPaused(refs []timetable.Ref, pauses recurring.Pauses, key *string, after timetable.Ref) []timetable.Ref {
+	refs = slices.Clone(refs) // the pager keeps the original
+	for _, p := range pauses {
+		if ref := (timetable.Ref{Key: p.Key, Name: p.Name}); (key == nil || *key == p.Key) && recurring.Compare(ref, after) > 0 {
+			refs = append(refs, ref)
+		}
+	}
+	slices.SortFunc(refs, recurring.Compare)
+	return slices.Compact(refs)
 }
 
 // listPosition identifies an entry in the sorted list of schedules. If two schedules have the same tenant and name, the
@@ -164,15 +199,19 @@ func parseScheduleCursor(cursor string) (listPosition, error) {
 	return listPosition{timetable.Ref{Name: parts[1], Key: parts[2]}, parts[0]}, nil
 }
 
-// describeSchedule converts a schedule to its API form, without the payload. The last argument says where the schedule
+// describe converts a schedule to its API form, without the payload. The last argument says where the schedule
 // was defined: in the configuration or through the API.
-func describeSchedule(def *config.Queue, s *recurring.Schedule, from string) api.Schedule {
+func (sc *Scheduler) describe(def *config.Queue, s *recurring.Schedule, from string) api.Schedule {
 	shown := api.Schedule{
 		Queue: def.Name, Name: s.Name, Key: s.Key, From: from, Cron: s.Times.Cron, Timezone: s.Times.Timezone, Kind: s.Header.Get(api.HeaderKind),
 		NextAt: timeOrNil(s.NextAt(time.Now())), LastAt: timeOrNil(s.Progress.Last), LastError: s.Progress.Error, Options: map[string]string{},
 	}
-	skipped, blockedBy := s.Skipped()
-	shown.SkippedAt, shown.BlockedBy = timeOrNil(skipped), blockedBy
+	if p := sc.pauses(def.Name).Of(s); p != nil {
+		shown.Paused, shown.LastError = new(p.Said), ""
+	} else {
+		skipped, blockedBy := s.Skipped()
+		shown.SkippedAt, shown.BlockedBy = timeOrNil(skipped), blockedBy
+	}
 	if s.Times.Every > 0 {
 		shown.Every = s.Times.Every.String()
 	}

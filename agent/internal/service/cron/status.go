@@ -12,8 +12,9 @@ import (
 // DescribeSchedules adds the upcoming runs, counts and warnings of a queue's schedules to its status q.
 func (sc *Scheduler) DescribeSchedules(def *config.Queue, q *api.QueueStatus) {
 	for _, s := range recurring.ConfiguredSchedules(sc.node.Client.Bucket(), def) {
-		q.Schedules = append(q.Schedules, api.Upcoming{Name: s.Name, Next: s.NextAt(time.Now())})
-		if s.Progress.Error == "" && !s.Progress.Due(s.Times, time.Now(), time.Time{}).IsZero() {
+		paused := sc.pauses(def.Name).Of(s) != nil
+		q.Schedules = append(q.Schedules, api.Upcoming{Name: s.Name, Next: s.NextAt(time.Now()), Paused: paused})
+		if !paused && s.Progress.Error == "" && s.IsBehind(time.Now()) {
 			q.SchedulesDue = true
 		}
 	}
@@ -29,7 +30,7 @@ func (sc *Scheduler) DescribeSchedules(def *config.Queue, q *api.QueueStatus) {
 func (sc *Scheduler) failingSchedules(def *config.Queue) int {
 	summary, _ := sc.node.Client.Schedules(def.Name).Summary()
 	for _, s := range recurring.ConfiguredSchedules(sc.node.Client.Bucket(), def) {
-		if s.Progress.Error != "" {
+		if s.Progress.Error != "" && sc.pauses(def.Name).Of(s) == nil {
 			summary.Failing++
 		}
 	}

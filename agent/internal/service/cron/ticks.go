@@ -33,6 +33,7 @@ func (sc *Scheduler) RunSchedules(queue string, ledDefinition func() (config.Que
 	b, store, warn := sc.node.Client.Bucket(), sc.node.Client.Schedules(queue), sc.node.Throttled.Warn
 	file := recurring.Runner{Definition: ledDefinition, Publish: sc.publishTick, Unfinished: sc.hasUnfinished, Warn: warn, Started: sc.node.Started}
 	file.Count = sc.metrics.Ticked
+	file.Pauses = func() recurring.Pauses { return sc.pauses(queue) }
 	stored := file
 	file.Open = func() recurring.Source { return recurring.NewFile(b, queue, warn) }
 	stored.Open = func() recurring.Source { return recurring.NewIndex(store, warn) }
