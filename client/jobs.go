@@ -39,8 +39,9 @@ func (c *Client) Job(ctx context.Context, queue string, ref JobRef) (*api.Job, e
 	return c.lookUp(ctx, queue, ref, 0)
 }
 
-// JobWithPayload is like [Client.Job], but also returns the payload, content type and headers of an unfinished job or a
-// dead letter. The caller needs permission to pull from the queue.
+// JobWithPayload is like [Client.Job], but also returns the payload, content type and headers of an unfinished job, a
+// dead letter, or a done job if the queue sets history.max_payload. Otherwise the job's PayloadNote says why it has none.
+// The caller needs permission to pull from the queue.
 func (c *Client) JobWithPayload(ctx context.Context, queue string, ref JobRef) (*api.Job, error) {
 	return c.find(ctx, queue, ref, api.JobQuery{Payload: true})
 }

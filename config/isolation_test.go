@@ -51,7 +51,7 @@ func TestIsolationSettingsAreReadAndStored(t *testing.T) {
 	q := mustQueue(t, `priority_levels: 2, fair_share: {by: time}, timeout: 10m, history: 2h, app_cancel: true,
   limits: {in_flight: 16, headroom: 1, rate: 20/d, burst: 3, cost_rate: 9000000000/m}, plans: {default: {cost_rate: 60000/d}}`)
 	got := []any{q.FairShare.By, q.Timeout, *q.History, q.AppCancel, q.Limits, q.Plans[DefaultPlan].CostRate}
-	want := []any{ShareByTime, 10 * time.Minute, History{2 * time.Hour, 100000, 64 << 10}, true,
+	want := []any{ShareByTime, 10 * time.Minute, History{MaxAge: 2 * time.Hour, MaxJobs: 100000, MaxOutput: 64 << 10}, true,
 		Limits{Overflow: OverflowReject, InFlight: 16, Headroom: 1, Rate: Rate{20, 24 * time.Hour}, Burst: 3, CostRate: CostRate{9e9, time.Minute}},
 		CostRate{60000, 24 * time.Hour}}
 	if !reflect.DeepEqual(got, want) {

@@ -52,7 +52,7 @@ type Queue struct {
 	AckWait time.Duration `yaml:"ack_wait" default:"30s" range:"100ms 1h"`
 	// Time limit for each run of the handler, even if the lease is extended. It starts again after a pause or a snooze. A job's Fairlead-Timeout header overrides this limit. Absent: no limit.
 	Timeout time.Duration `yaml:"timeout" range:"0s 8760h"`
-	// Keeps ended jobs with their attempts and output, but not their payload. `history: 24h` means `history: {max_age: 24h}`. Absent: off.
+	// Keeps ended jobs with their attempts and output. `history: 24h` means `history: {max_age: 24h}`. Absent: off.
 	History *History `yaml:"history"`
 	// Lets jobs store steps, so that they resume where they stopped. `steps: true` means `steps: {max_bytes: 1MiB}`. Absent: off.
 	Steps *Steps `yaml:"steps"`
@@ -116,6 +116,16 @@ type History struct {
 	MaxJobs int64 `yaml:"max_jobs" default:"100000" range:"1 1000000000"`
 	// The largest output that is kept. A job with a larger output is still acknowledged. With 0, no outputs are kept.
 	MaxOutput int64 `yaml:"max_output" as:"size" default:"64KiB" range:"0 64MiB"`
+	// Keeps the payload and headers of each job that ends as done, unless its payload is larger than this before compression. Absent: no payloads are kept.
+	MaxPayload int64 `yaml:"max_payload" as:"size" range:"0 16MiB"`
+}
+
+// KeptPayload returns the size of the largest payload that the queue's history keeps, in bytes, or 0 if it keeps none.
+func (q *Queue) KeptPayload() int64 {
+	if q.History == nil {
+		return 0
+	}
+	return q.History.MaxPayload
 }
 
 // Steps configures the stored steps of a queue's jobs.

@@ -28,3 +28,20 @@ func (d *decoder) checkStorageShares(at string, q *Queue) {
 	d.warn(q.DeadLetters.Enabled && q.DeadLetters.Overflow == "" && q.Storage.DeadLetterBytes > 0 && d.isValid(at+".dead_letters.overflow"), setting,
 		"failed jobs pile up in the queue once their dead letters have no room: set dead_letters: {overflow: ring} to drop the oldest, or overflow: wait to keep all")
 }
+
+// largestKeptPayload is about the largest payload that the history can keep on a NATS server with the default max_payload of
+// 1 MiB. An entry takes at most half a message, and has the payload in base64.
+const largestKeptPayload = 380 << 10
+
+// warnOfKeptPayloads warns if payloads of the size history.max_payload do not fit into the history.
+func (d *decoder) warnOfKeptPayloads(at string, q *Queue) {
+	setting, size, room := at+".history.max_payload", q.KeptPayload(), q.Storage.HistoryBytes
+	if size <= 0 || !d.isValid(setting) {
+		return
+	}
+	d.warn(room > 0 && q.History.MaxJobs > room/size, setting,
+		"storage.history_bytes holds fewer than %d payloads of this size, but history.max_jobs is %d, so ended jobs can be dropped early: "+
+			"raise storage.history_bytes, or lower max_payload or max_jobs", room/size+1, q.History.MaxJobs)
+	d.warn(size > largestKeptPayload, setting,
+		"a payload is kept only if it takes less than 3/8 of a NATS message. That is 380KiB on an external server with the default max_payload, and 3MiB on an embedded one")
+}

@@ -108,6 +108,7 @@ func (d *decoder) checkQueue(at string, q *Queue) {
 		"without fair_share, this limit refuses new jobs even though overflow is \"ring\". To drop the tenant's oldest job instead, turn on fair_share")
 	d.checkIsolation(at, q)
 	d.checkStorageShares(at, q)
+	d.warnOfKeptPayloads(at, q)
 	d.checkPlans(at, q)
 	d.checkSources(at, q)
 	d.warnOfSlowCopying(at, q)

@@ -1295,7 +1295,7 @@ components:
     DeadPurgeMax: {name: max, in: query, description: "how many one call deletes at most. Default: all", schema: {type: integer, format: int64, minimum: 1, maximum: 1000}}
     After: {name: after, in: query, description: "the next of the previous page, with the same filters", schema: {type: string}}
     JobWait: {name: wait, in: query, description: "with a sequence or an id: answer when the job has ended, or after this long; at most 5m", schema: {$ref: "#/components/schemas/Duration", default: 0s}}
-    WithPayload: {name: payload, in: query, description: "add the content of each job that has not ended, or is a dead letter; for peers that may pull from the queue", schema: {type: boolean, default: false}}
+    WithPayload: {name: payload, in: query, description: "add the content of each job that has not ended, or is a dead letter. A lookup by sequence or id also adds it for a done job, with history.max_payload. For peers that may pull from the queue", schema: {type: boolean, default: false}}
     PurgeMax: {name: max, in: query, description: "how many one call removes at most. Default: all", schema: {type: integer, format: int64, minimum: 1, maximum: 2147483647}}
     PurgeUntil: {name: until, in: query, description: "remove up to this sequence, as an earlier answer has it. Default: the newest one", schema: {type: integer, format: int64, minimum: 1}}
     DrainWait: {name: wait, in: query, description: "answer after this long even if it is not over, at most 24h. Default: answer when it is over", schema: {$ref: "#/components/schemas/Duration"}}
@@ -2081,6 +2081,7 @@ components:
         snooze_reason: {type: string, description: "why the app snoozed it, until it starts again; it need not survive a change of leader"}
         output: {description: "done: the JSON value of the ack"}
         output_dropped: {type: boolean, description: "the output was too large to keep, or its worker could not send it"}
+        payload_note: {type: string, description: "why a lookup by sequence or id with payload=true shows no payload"}
         content_type: {type: string, description: "this and the next three only with payload=true"}
         headers: {$ref: "#/components/schemas/Headers"}
         data: {type: string}
@@ -2232,6 +2233,7 @@ components:
         running: {type: integer, format: int64, description: "taken from apps, which are told"}
         dead: {type: integer, format: int64}
         gone_by: {type: string, format: date-time, description: "when the tenant's last payload, output and error will have left NATS"}
+        payloads_remain: {type: boolean, description: "the history keeps payloads. The tenant's are hidden, but their bytes stay until gone_by, and in backups"}
         schedules: {type: integer, format: int64, description: "those that were set through the API"}
         steps: {type: integer, format: int64, description: "the stored steps of its jobs and dead letters"}
         not_overwritten: {type: boolean, description: "some jobs were deleted without overwriting them, so their bytes can stay in the files of NATS"}

@@ -120,8 +120,11 @@ type Job struct {
 	Output        json.RawMessage `json:"output,omitempty"`
 	OutputDropped bool            `json:"output_dropped,omitempty"`
 
-	// The remaining fields are as in [Content]. A lookup with payload=true sets them if the job has not ended or is a
-	// dead letter.
+	// PayloadNote says why a lookup by sequence or id with payload=true shows no payload.
+	PayloadNote string `json:"payload_note,omitempty"`
+
+	// The remaining fields are as in [Content]. A request with payload=true sets them if the job has not ended or is a
+	// dead letter. A lookup by sequence or id also sets them for a done job whose payload the history keeps.
 	ContentType string            `json:"content_type,omitempty"`
 	Headers     map[string]string `json:"headers,omitzero"`
 	Data        *string           `json:"data,omitempty"`

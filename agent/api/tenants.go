@@ -73,6 +73,9 @@ type Erased struct {
 	Schedules uint64 `json:"schedules,omitempty"`
 	// Steps counts the deleted steps of the tenant's jobs and dead letters.
 	Steps uint64 `json:"steps,omitempty"`
+	// PayloadsRemain is true if the queue's history keeps payloads. The tenant's are hidden at once, but their bytes stay until
+	// GoneBy, and in backups.
+	PayloadsRemain bool `json:"payloads_remain,omitempty"`
 	// GoneBy is the time by which all of the tenant's payloads, outputs and errors will have been removed from NATS.
 	GoneBy time.Time `json:"gone_by"`
 	// NotOverwritten is true if some jobs were deleted without overwriting them, so that their bytes can stay in the files of NATS.

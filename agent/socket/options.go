@@ -28,6 +28,8 @@ type Options struct {
 	Payloads Payloads
 	Tenants  Tenants
 	Book     *delivery.Book
+	// EndedContent returns the payload that the history keeps of an ended job, or nil and the reason. It may be nil.
+	EndedContent func(ctx context.Context, def *config.Queue, job *api.Job) (c *api.Content, why string, err error)
 	// Schedules performs the API calls that manage schedules.
 	Schedules Schedules
 	// RunSchedule publishes one job of a tenant's schedule now. If it is nil, that call is refused.

@@ -53,13 +53,13 @@ func (x *exchange) pageWithPayloads(q api.JobQuery, list *api.JobList) (*api.Job
 	}
 }
 
-// addPayloads fills in the payloads of the jobs in order, and stops when their total size reaches pageCost. If withSteps
-// is true, it also adds their steps with the values.
+// addPayloads fills in the payloads of the jobs in order, and stops when their total size reaches pageCost. isLookup
+// is true for a lookup by sequence or id. That also gets the steps with their values, and the payloads in the history.
 //
 // The first result is the number of jobs that it handled, which is at least one unless the list is empty. The second
 // result is false if the list is out of date: an unfinished job has changed state since it was looked up, so its
 // payload was not found.
-func (x *exchange) addPayloads(jobs []api.Job, withSteps bool) (fit int, current bool, err error) {
+func (x *exchange) addPayloads(jobs []api.Job, isLookup bool) (fit int, current bool, err error) {
 	each := x.queue.Limits.MaxPayload
 	if each <= 0 {
 		each = pageCost
@@ -76,11 +76,16 @@ func (x *exchange) addPayloads(jobs []api.Job, withSteps bool) (fit int, current
 		}
 		if c == nil {
 			current = current && job.State.Ended()
-			size += len(job.Output)
+			if isLookup {
+				if err := x.addKeptPayload(job); err != nil {
+					return 0, false, err
+				}
+			}
+			size += len(job.Output) + len(job.Payload())
 			continue
 		}
 		job.SetContent(c)
-		if withSteps && x.Steps != nil {
+		if isLookup && x.Steps != nil {
 			if job.Steps, err = x.Steps.StepsOf(x.r.Context(), job); err != nil {
 				return 0, false, err
 			}
@@ -91,4 +96,20 @@ func (x *exchange) addPayloads(jobs []api.Job, withSteps bool) (fit int, current
 		}
 	}
 	return fit, current, nil
+}
+
+// addKeptPayload fills in the payload of a job whose message was not found, or says why there is none.
+func (x *exchange) addKeptPayload(job *api.Job) error {
+	if !job.State.Ended() {
+		job.PayloadNote = "the job moved on while its payload was being read: look it up again"
+		return nil
+	}
+	if x.EndedContent == nil {
+		return nil
+	}
+	c, why, err := x.EndedContent(x.r.Context(), x.queue, job)
+	if job.PayloadNote = why; c != nil {
+		job.SetContent(c)
+	}
+	return err
 }

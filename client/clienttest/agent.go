@@ -59,6 +59,10 @@ type Agent struct {
 	// Timeout is the time limit for each attempt of a job that has no limit of its own. Set it before the first pull.
 	Timeout time.Duration
 
+	// KeptPayload is the history.max_payload of the queues, in bytes. With 0, no payload of a done job is shown. Set it before
+	// the first request.
+	KeptPayload int
+
 	// Slow simulates a slow agent: a pull with a positive wait below Slow gets no jobs. Set it before the first pull.
 	Slow time.Duration
 

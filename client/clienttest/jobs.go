@@ -157,7 +157,7 @@ func (q *queue) withdrawLocked(m *Message, outcome api.JobState) {
 }
 
 // snapshot returns the jobs that ended while they were delayed, the queue's jobs in sequence order, and then the delayed
-// jobs. If payloads is true, unfinished jobs and dead letters include their content.
+// jobs. If payloads is true, the jobs include their content if an agent would still have it.
 func (q *queue) snapshot(payloads bool) []api.Job {
 	q.agent.mu.Lock()
 	defer q.agent.mu.Unlock()
@@ -189,6 +189,10 @@ func (q *queue) snapshot(payloads bool) []api.Job {
 		}
 		if payloads && (!m.finished || m.outcome == api.JobDead) {
 			j.SetContent(encodeContent(m.Content))
+		} else if payloads {
+			if j.PayloadNote = q.agent.whyNoPayload(m); j.PayloadNote == "" {
+				j.SetContent(encodeContent(m.Content))
+			}
 		}
 		all = append(all, j)
 	}
@@ -201,6 +205,19 @@ func (q *queue) snapshot(payloads bool) []api.Job {
 		all = append(all, j)
 	}
 	return all
+}
+
+// whyNoPayload says why the history lacks the payload of an ended job. It returns "" if the payload is kept.
+func (a *Agent) whyNoPayload(m *Message) string {
+	switch {
+	case m.outcome != api.JobDone:
+		return fmt.Sprintf("the job has ended as %s, and the history keeps only the payloads of done jobs", m.outcome)
+	case a.KeptPayload == 0:
+		return "the payloads of done jobs are not kept: to keep them, set KeptPayload on the fake agent"
+	case len(m.DataBase64) > a.KeptPayload:
+		return fmt.Sprintf("the payload had %d bytes, which was more than history.max_payload", len(m.DataBase64))
+	}
+	return ""
 }
 
 // encodeContent returns a copy of c for a JSON response, with the payload as text or as base64.
@@ -253,6 +270,9 @@ func (q *queue) jobs(_ http.ResponseWriter, r *http.Request, _ []string) (any, *
 	} else {
 		for i := range found {
 			found[i].Steps, found[i].StepsCost, found[i].WaitingFor = nil, 0, nil // lists omit them
+			if found[i].PayloadNote = ""; found[i].State == api.JobDone {
+				found[i].SetContent(&api.Content{})
+			}
 		}
 	}
 	size, _ := strconv.Atoi(query.Get("max"))

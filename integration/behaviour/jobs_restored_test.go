@@ -3,6 +3,7 @@
 package behaviour
 
 import (
+	"fmt"
 	"sync"
 	"testing"
 	"time"
@@ -20,7 +21,7 @@ type cutOffAck struct {
 	acking  sync.WaitGroup
 }
 
-const restoredQueue = "history: 1h, timeout: 1m, fair_share: {storage: true}, storage: {history_bytes: 8MiB}"
+const restoredQueue = "history: {max_age: 1h, max_jobs: 1000, max_payload: 1KiB}, timeout: 1m, fair_share: {storage: true}, storage: {history_bytes: 8MiB}"
 
 func startCutOffAck(t *testing.T, droppedWrite string) *cutOffAck {
 	c := &cutOffAck{TrackedQueue: harness.StartTracked(t, restoredQueue)}
@@ -60,6 +61,8 @@ func TestAnAckHasItsEntryWhicheverWriteALeadersDeathCutsOff(t *testing.T) {
 				if dropped == "fl.history.q" && !job.EndedAt.Equal(c.ackedAt) {
 					t.Errorf("the job has ended at %v, want the time of its record, %v", job.EndedAt, c.ackedAt)
 				}
+				c.Member.Get(fmt.Sprint("/v1/queues/q/jobs/", job.Seq, "?payload=true"), &job)
+				harness.Equal(t, "the kept payload", [2]any{job.Data != nil, string(job.Payload())}, [2]any{true, string(c.job.Payload())})
 				harness.Equal(t, "listed", len(c.Member.ListJobs("state=done")), 1)
 				c.Crash()
 			}

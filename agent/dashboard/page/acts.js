@@ -100,7 +100,8 @@ const erase = (queue, tenant, name) => ['Erase…', async () => {
   if (!confirm(`Erase ${name} from ${queue.name}, with its jobs, dead letters, history and settings? This cannot be undone.`)) return '';
   const done = await call('POST', `${keyPath(queue.name, tenant.key)}/erase`);
   const removed = `${plural(done.waiting + done.running, 'job')} and ${plural(done.dead, 'dead letter')}`;
-  return `${name} is erased, with ${removed}. Its data will be gone from NATS by ${new Date(done.gone_by).toLocaleString()}.`;
+  const kept = done.payloads_remain ? ' The payloads of its done jobs are hidden now, but their bytes stay until then, and in backups.' : '';
+  return `${name} is erased, with ${removed}. Its data will be gone from NATS by ${new Date(done.gone_by).toLocaleString()}.${kept}`;
 }];
 
 export const changeTenant = (queue, tenant) => {
@@ -146,7 +147,7 @@ const textOf = (letter) => {
   return letter.data.length > MOST_SHOWN ? `${shown}\n… (${plural(letter.size, 'byte')} in all)` : shown;
 };
 
-// openPayload shows the payload and the headers of an unfinished job.
+// openPayload shows the payload and the headers of a job.
 export const openPayload = (name, job) => {
   const headers = Object.fromEntries(Object.entries(job.headers ?? {}).map(([header, value]) => [`header ${header}`, value]));
   const data = job.data ?? job.data_base64 ?? '';

@@ -63,7 +63,7 @@ export interface Job {
   attempt: number; attempts: Attempt[]; enqueued_at?: string; next_at?: string; ended_at?: string;
   lock?: string; lock_limit?: number; retry?: boolean; retry_of?: number; retry_error?: string;
   ahead?: number; held_back?: HeldBack; progress?: unknown; output?: unknown; output_dropped?: boolean; snooze_reason?: string;
-  paused?: string; paused_until?: string;
+  paused?: string; paused_until?: string; payload_note?: string;
   place?: number; expected_at?: string; at_least?: boolean; steps?: { name: string; at: string; cost?: number; signal?: boolean }[];
   step_log?: { steps: { name: string; at: string; signal?: boolean; timed_out?: boolean }[]; earlier?: number };
   waiting_for?: { name: string; until: string }[];

@@ -114,6 +114,7 @@ func printJob(w io.Writer, j *api.Job) {
 	} else if len(j.DataBase64) > 0 {
 		line("payload", "not text: use -o json to print it as base64")
 	}
+	line("no payload", j.PayloadNote)
 }
 
 // printSteps passes the job's steps, their costs and its waits for signals to the function that prints a line.

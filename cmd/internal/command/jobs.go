@@ -47,7 +47,7 @@ so it prints a list: {"jobs": […]}.`,
 	socket, output, key := a.addSocketFlag(command), addOutputFlag(command, "table", "json"), addKeyFlag(command)
 	id := command.Flags().String("id", "", "the job's id")
 	wait := command.Flags().Bool("wait", false, "wait until the job has ended")
-	payload := command.Flags().Bool("payload", false, "also show the payload, the headers and the values of the steps, if the job is unfinished or dead")
+	payload := command.Flags().Bool("payload", false, "also show the payload, the headers and the values of the steps, if the job is unfinished or dead, or if the history keeps its payload")
 	command.ValidArgsFunction = completeQueue(socket)
 	command.RunE = socket.withClient(func(ctx context.Context, c *client.Client, args []string) error {
 		ref, err := parseJobRef(args[1:], *id, key())
@@ -100,9 +100,10 @@ func (l jobLookup) find(ctx context.Context, c *client.Client, queue string, ref
 	if err != nil || !l.payload {
 		return job, err
 	}
-	// A wait returns no payload. An ended job still has one only if it is a dead letter.
+	// A wait returns no payload. An ended job still has one only as a dead letter, or in the history.
 	full, err := c.JobWithPayload(ctx, queue, ref)
 	if refusal, ok := errors.AsType[*api.Error](err); ok && refusal.Code == api.CodeUnknownJob || err == nil && full.Seq != job.Seq {
+		job.PayloadNote = "the job has ended, and is not in the queue's history"
 		return job, nil
 	}
 	return full, err

@@ -238,6 +238,9 @@ Stop publishing for the tenant first. If the command fails or is interrupted, ru
 				fmt.Fprintf(w, "steps deleted: %d\n", e.Steps)
 			}
 			fmt.Fprintf(w, "its data will be gone from NATS by %s\n", e.GoneBy.UTC().Format(time.RFC3339))
+			if e.PayloadsRemain {
+				fmt.Fprintln(w, "the payloads of its done jobs are hidden now, but their bytes stay in the history until its max_age has passed, and in backups")
+			}
 			if e.NotOverwritten {
 				fmt.Fprintln(w, "some jobs were deleted but not overwritten: their data can remain in the NATS server's files until the streams are rebuilt")
 			}

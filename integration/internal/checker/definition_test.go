@@ -37,6 +37,7 @@ var notDrawn = map[string]string{
 	"history.max_age":              "it is drawn in the short form, history: 24h",
 	"history.max_jobs":             "the rules require that a history has every job",
 	"history.max_output":           "the rules require that a history has every output",
+	"history.max_payload":          "no rule reads the payload of an ended job",
 	"steps.max_bytes":              "it only refuses a step",
 	"compress":                     "the rules need to know the stored size of a payload",
 	"storage.type":                 "a restart of NATS loses a queue in memory",

@@ -73,7 +73,10 @@ async function withPayload({ queue, seq, delayed }) {
 /** @type {(job: Job) => Promise<void>} */
 async function showPayload(job) {
   const found = await withPayload(job);
-  if (!found || !('data' in found || 'data_base64' in found)) throw new Error('The job has just ended or moved, so its payload was not found.');
+  if (!found || !('data' in found || 'data_base64' in found)) {
+    tell(`Payload of job ${jobName(job)}`, found?.payload_note ? `There is none to show: ${found.payload_note}.` : 'The job has just ended or moved, so its payload was not found.');
+    return;
+  }
   openPayload(jobName(job), found);
 }
 
@@ -83,6 +86,7 @@ function actions(job, page) {
   const hint = h('span.hint.look-only', {}, `To ${hasEnded(job) ? 'retry' : 'cancel'} it, `, ...howToAct());
   const payload = action('Payload…', () => showPayload(job), 'act');
   if (!hasEnded(job)) return [hint, payload, canWake(job) && action('Run now', () => wake(job), 'act.primary'), action('Cancel…', () => cancel(job), 'act.danger')];
+  if (job.state === 'done') return [payload];
   if (job.state !== 'dead' && !job.reason) return [];
   return [hint, button('Payload…', () => openDead({ queue: job.queue, seq: job.seq })), action('Retry', () => retry(job), 'act.primary')];
 }

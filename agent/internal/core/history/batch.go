@@ -20,6 +20,9 @@ const (
 	indexBits = 10
 	// batchBytes is the size at which a batch is closed. It is kept small because a lookup reads a whole batch.
 	batchBytes = 96 << 10
+	// inputBytes is how much larger a batch may become through the inputs of its jobs. Otherwise jobs that end together would
+	// wait for several writes in a row.
+	inputBytes = 160 << 10
 	// summaryBytes limits the size of a batch's summaries before base64 encoding. JetStream accepts only 64 KiB of
 	// headers.
 	summaryBytes = 24 << 10
@@ -39,6 +42,10 @@ type Entry struct {
 	Rank uint64 `json:"-"`
 	// Restored is true for an end that a new leader has taken from the journal. Its batch has [RestoredTerm].
 	Restored bool `json:"-"`
+	// Input is nil unless the job is done and its queue keeps payloads.
+	Input *Input `json:"kept_input,omitempty"`
+	// NeedsInput is true until the input has been read from the job's message.
+	NeedsInput bool `json:"-"`
 }
 
 // RestoredTerm is the term of a batch of restored ends. Such an end lacks the job's output, so it counts only while the history
@@ -49,7 +56,7 @@ const RestoredTerm = -1
 // Size estimates the entry's bytes in memory.
 func (e *Entry) Size() int {
 	const job, attempt, step = 300, 100, 50
-	size := job + len(e.ID) + len(e.Lock) + len(e.Output)
+	size := job + len(e.ID) + len(e.Lock) + len(e.Output) + e.Input.Size()
 	for i := range e.Attempts {
 		size += attempt + len(e.Attempts[i].Error)
 	}
@@ -71,13 +78,18 @@ type Batch struct {
 // maxBytes, but always takes at least one. The batch records the given leadership term as that of its writer.
 func Pack(term int64, entries []Entry, maxBytes int) Batch {
 	const usualEntry = 256
-	b := Batch{Contents: Contents{Term: term}, Body: make([]byte, 0, min(len(entries)*usualEntry, batchBytes))}
+	entries = entries[:min(len(entries), 1<<indexBits)]
+	inputs := 0
+	for i := 0; i < len(entries) && inputs < inputBytes; i++ {
+		inputs = min(inputs+entries[i].Input.Size(), inputBytes)
+	}
+	b := Batch{Contents: Contents{Term: term}, Body: make([]byte, 0, min(len(entries)*usualEntry, batchBytes)+inputs)}
 	summarized := 0
-	for i := range entries[:min(len(entries), 1<<indexBits)] {
-		body := appendFitted(b.Body, &entries[i].Job, maxBytes)
+	for i := range entries {
+		body := appendFitted(b.Body, &entries[i], maxBytes)
 		s := summarize(&entries[i])
 		summarized += s.size()
-		if i > 0 && (len(body) > min(maxBytes, batchBytes) || summarized > min(maxBytes/4, summaryBytes)) {
+		if i > 0 && (len(body) > min(maxBytes, batchBytes+inputs) || summarized > min(maxBytes/4, summaryBytes)) {
 			break
 		}
 		b.Body = body
@@ -86,19 +98,23 @@ func Pack(term int64, entries []Entry, maxBytes int) Batch {
 	return b
 }
 
-// appendFitted appends a job to b as JSON, in at most maxBytes. If the job is too large, it first truncates the error
-// messages and drops the log of steps, and then drops the output.
-func appendFitted(b []byte, job *api.Job, maxBytes int) []byte {
-	if whole := appendJob(b, job); len(whole)-len(b) <= maxBytes {
+// appendFitted appends an entry to b as JSON, in at most maxBytes. If the entry is too large, it first drops the input. It
+// then truncates the error messages and drops the log of steps, and finally drops the output.
+func appendFitted(b []byte, e *Entry, maxBytes int) []byte {
+	job, input := &e.Job, e.Input
+	if whole := appendEntry(b, job, input); len(whole)-len(b) <= maxBytes {
 		return whole
 	}
+	if input != nil && input.Omitted == "" {
+		return appendFitted(b, &Entry{Job: e.Job, Input: &Input{Omitted: NoRoom}}, maxBytes)
+	}
 	shortened := Shortened(*job)
-	if short := appendJob(b, &shortened); len(short)-len(b) <= maxBytes {
+	if short := appendEntry(b, &shortened, input); len(short)-len(b) <= maxBytes {
 		return short
 	}
 	shortened.OutputDropped = shortened.OutputDropped || shortened.Output != nil
 	shortened.Output = nil
-	return appendJob(b, &shortened)
+	return appendEntry(b, &shortened, input)
 }
 
 // Shortened returns a copy of job in which long error messages and an overlong id are truncated. It has no log of steps.
@@ -127,15 +143,20 @@ func Position(batch uint64, index int) uint64 { return batch<<indexBits | uint64
 // BatchOf returns the stream sequence of the batch that contains the entry at pos.
 func BatchOf(pos uint64) uint64 { return pos >> indexBits }
 
-// Unpack decodes the entry at pos from the body of its batch. Errors wrap [ErrDamaged].
-func Unpack(body []byte, pos uint64) (*api.Job, error) {
+// Unpack decodes the job of the entry at pos from the body of its batch. Errors wrap [ErrDamaged].
+func Unpack(body []byte, pos uint64) (*api.Job, error) { return unpack[api.Job](body, pos) }
+
+// UnpackEntry is like [Unpack], but also decodes the job's input.
+func UnpackEntry(body []byte, pos uint64) (*Entry, error) { return unpack[Entry](body, pos) }
+
+func unpack[T any](body []byte, pos uint64) (*T, error) {
 	var line []byte
 	for range pos%(1<<indexBits) + 1 {
 		line, body, _ = bytes.Cut(body, []byte{'\n'})
 	}
-	job := new(api.Job)
-	if err := json.Unmarshal(line, job); err != nil {
+	decoded := new(T)
+	if err := json.Unmarshal(line, decoded); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrDamaged, err)
 	}
-	return job, nil
+	return decoded, nil
 }

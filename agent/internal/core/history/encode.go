@@ -9,6 +9,13 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
+// appendEntry is like appendJob, but adds the job's input to the line, unless that is nil.
+func appendEntry(b []byte, j *api.Job, in *Input) []byte {
+	const end = "}\n"
+	b = appendJob(b, j)
+	return append(appendInput(b[:len(b)-len(end)], in), end...)
+}
+
 // appendJob appends a job to b as one line of JSON. It writes only the fields that the history stores, and omits the
 // empty ones. It avoids reflection for speed, because each delivery of a job has to wait until two such lines are
 // encoded.
@@ -82,7 +89,10 @@ func appendText(b []byte, name, text string) []byte {
 	if text == "" {
 		return b
 	}
-	b = append(b, name...)
+	return appendQuoted(append(b, name...), text)
+}
+
+func appendQuoted(b []byte, text string) []byte {
 	for _, c := range []byte(text) {
 		if c < ' ' || c > '~' || c == '"' || c == '\\' {
 			quoted, _ := json.Marshal(text) // marshalling a string cannot fail

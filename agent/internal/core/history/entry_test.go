@@ -21,7 +21,7 @@ func TestAnEntrysSizeCountsAllItsTexts(t *testing.T) {
 func TestAJobLosesItsOutputOnlyIfShorterErrorsDoNotSuffice(t *testing.T) {
 	job := api.Job{Output: []byte("1"), Attempts: []api.JobAttempt{{Error: strings.Repeat("x", 9000)}}}
 	want := string(appendJob(nil, new(Shortened(job))))
-	expect.Equal(t, "the second entry of a batch", string(appendFitted([]byte("first"), &job, len(want))), "first"+want)
+	expect.Equal(t, "the second entry of a batch", string(appendFitted([]byte("first"), &Entry{Job: job}, len(want))), "first"+want)
 }
 
 func TestTextThatIsNoUTF8BecomesValidJSON(t *testing.T) {

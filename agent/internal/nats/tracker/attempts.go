@@ -97,6 +97,7 @@ type attemptHistory struct {
 	pasts   map[uint64]pastAttempts
 	size    int                   // estimated bytes of pasts
 	agents  map[string]knownAgent // by incarnation id (boot)
+	inputs  runningInputs
 }
 
 func newAttemptHistory() attemptHistory {
@@ -119,6 +120,7 @@ func (s *attemptHistory) remember(job *api.Job) {
 
 func (s *attemptHistory) forget(seq uint64) {
 	delete(s.running, seq)
+	s.inputs.forget(seq)
 	s.size -= s.pasts[seq].size
 	delete(s.pasts, seq)
 }

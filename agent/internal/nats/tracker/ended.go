@@ -165,9 +165,7 @@ func (s *search) mergeEntries(job *api.Job, positions []uint64) error {
 // readEntry reads the history entry at the position pos. It returns nil if the entry's batch has been deleted, or
 // if the entry has expired.
 func (s *search) readEntry(pos uint64) (*api.Job, error) {
-	batch, err := s.batches.read(history.BatchOf(pos), func() (*wire.Stored, error) {
-		return s.Wire.Read(s.loop.Ctx, s.history.Stream, wire.Look{Seq: history.BatchOf(pos)})
-	})
+	batch, err := s.readBatch(pos)
 	if batch == nil {
 		return nil, err
 	}
@@ -176,4 +174,11 @@ func (s *search) readEntry(pos uint64) (*api.Job, error) {
 		return nil, nil
 	}
 	return job, err
+}
+
+// readBatch reads the batch that has the entry at the position pos. It returns nil if the batch has been deleted.
+func (s *search) readBatch(pos uint64) (*wire.Stored, error) {
+	return s.batches.read(history.BatchOf(pos), func() (*wire.Stored, error) {
+		return s.Wire.Read(s.loop.Ctx, s.history.Stream, wire.Look{Seq: history.BatchOf(pos)})
+	})
 }

@@ -41,6 +41,7 @@ func (t *Tracker) onStarted(c *queue.Transition) {
 	}
 	r := runningAttempt{jobInfo: jobInfoOf(c.Message), started: c.At, agent: t.attempts.agents[c.Op.Boot].name}
 	t.attempts.running[c.Seq] = r
+	t.attempts.inputs.hold(c.Message, t.q.Definition().KeptPayload())
 	t.recordAttempt(c.Seq, api.JobRunning, time.Time{}, api.JobAttempt{Attempt: c.Op.Attempt, StartedAt: r.started, Agent: r.agent})
 }
 
@@ -93,15 +94,16 @@ func (t *Tracker) onEnded(c *queue.Transition) {
 	}
 	job.State, job.EndedAt = api.JobState(op.Why), now.UTC()
 	job.NextAt, job.Paused, job.PausedUntil = time.Time{}, "", time.Time{}
+	var input *history.Input
 	if op.Why == journal.Acked {
-		job.State = api.JobDone
+		job.State, input = api.JobDone, t.attempts.inputs.of(op.Seq, t.q.Definition().KeptPayload())
 		t.attachOutput(&job, c.Settlement)
 		if c.Settlement != nil {
 			job.StepLog = c.Settlement.StepLog
 		}
 	}
 	dropped := t.recorder.dropped
-	t.record(history.Entry{Job: job})
+	t.record(history.Entry{Job: job, Input: input})
 	if s := c.Settlement; op.Why == journal.Acked && s != nil && s.Output != "" {
 		t.outputs[s] = t.recorder.dropped == dropped
 	}

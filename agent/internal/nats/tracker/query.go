@@ -9,6 +9,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/broker/names"
+	"github.com/fairlead/fairlead/agent/internal/core/history"
 	"github.com/fairlead/fairlead/agent/internal/nats/idkeeper"
 )
 
@@ -26,6 +27,8 @@ type Query struct {
 	Retries bool `json:"retries,omitempty"`
 	// Paused, unless it is nil, restricts the query to the jobs that are [api.JobPaused], or to all others.
 	Paused *bool `json:"paused,omitempty"`
+	// Input makes a query by Seq ask for [Found.Input]. An older leader ignores it.
+	Input bool `json:"input,omitempty"`
 	// Watch requests a [Notice] when one of the jobs in the result ends.
 	Watch *Watch `json:"watch,omitempty"`
 	// Cancel makes a query by ID cancel the jobs instead of returning them.
@@ -103,6 +106,8 @@ type Found struct {
 	// ExpiresIn is the remaining TTL of a waiting job, or 0 if it has none. A waiting caller must query again after
 	// that time, because the leader may have no expiry timer for a job deep in the backlog.
 	ExpiresIn time.Duration `json:"expires_in,omitempty"`
+	// Input answers Query.Input. It is not part of Job, so that no other lookup can show it.
+	Input *history.Input `json:"input,omitempty"`
 }
 
 // Watch asks the leader to send a [Notice] whenever one of a query's jobs ends. The For field says how long the request

@@ -16,7 +16,6 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/core/history"
 	"github.com/fairlead/fairlead/agent/internal/nats/follow"
 	"github.com/fairlead/fairlead/agent/leader"
-	"github.com/fairlead/fairlead/agent/queue"
 	"github.com/fairlead/fairlead/config"
 )
 
@@ -82,6 +81,7 @@ func (t *Tracker) record(e history.Entry) {
 		r.dropped++
 		t.Warn("the history cannot keep up: jobs end without an entry in it", "queue", t.name, "dropped", r.dropped)
 	default:
+		t.planInput(&e)
 		r.pending = append(r.pending, e)
 		r.size += e.Size()
 		r.recorded++
@@ -351,34 +351,35 @@ func (t *Tracker) writeBatches(ctx context.Context, def *config.Queue, term int6
 	return n, nil
 }
 
-// readMessage reads the message with the sequence seq from the queue's stream, and returns nil if there is none. It
-// also works after the leader's term has ended.
-func (t *Tracker) readMessage(ctx context.Context, seq uint64) (*queue.Message, error) {
-	s, err := t.Wire.Read(ctx, t.Names.Stream(t.name), wire.Look{Seq: seq})
-	if s == nil {
-		return nil, err
+// readMessage reads the message with the sequence seq from the queue's stream, and returns nil if there is none. It tries
+// maxIdentifyTries times, and also works after the leader's term has ended.
+func (t *Tracker) readMessage(ctx context.Context, seq uint64) (m *wire.Stored, err error) {
+	for range maxIdentifyTries {
+		if m, err = t.Wire.Read(ctx, t.Names.Stream(t.name), wire.Look{Seq: seq}); err == nil || ctx.Err() != nil {
+			break
+		}
 	}
-	return t.Parse(s), nil
+	return m, err
 }
 
 // identifyJobs fills in the id, the tenant and other details of the ended jobs whose messages this leader has never
-// read. It reads those messages from the queue's stream.
+// read, and the inputs that it does not hold. It reads those messages from the queue's stream.
 //
 // The messages are normally still stored, because they are deleted only after a journal record that has waited for the
 // history. If a message cannot be read, its job can later be found only by its sequence.
 func (t *Tracker) identifyJobs(ctx context.Context, def *config.Queue, entries []history.Entry) {
 	var reads errgroup.Group
 	reads.SetLimit(follow.MaxConcurrentReads)
+	inputs := inputReads{limit: def.KeptPayload()}
 	for i := range entries {
-		if job := &entries[i].Job; job.State.Ended() && job.EnqueuedAt.IsZero() {
+		e := &entries[i]
+		if unknown := e.State.Ended() && e.EnqueuedAt.IsZero(); unknown || e.NeedsInput {
 			reads.Go(func() error {
-				m, err := t.readMessage(ctx, job.Seq)
-				for try := 1; err != nil && try < maxIdentifyTries && ctx.Err() == nil; try++ {
-					m, err = t.readMessage(ctx, job.Seq)
+				m, err := t.readMessage(ctx, e.Seq)
+				if m != nil && unknown {
+					fillFromMessage(def, &e.Job, t.Parse(m))
 				}
-				if m != nil {
-					fillFromMessage(def, job, m)
-				}
+				inputs.fill(e, m)
 				return err
 			})
 		}

@@ -83,6 +83,9 @@ func (s *search) answer() (Result, error) {
 	if s.Reserve != "" {
 		return s.reserve()
 	}
+	if s.Input {
+		return s.readInput()
+	}
 	switch p, err := s.nextPage(); {
 	case err != nil:
 		return Result{}, err

@@ -203,8 +203,8 @@ func (t *Tracker) readToSave(ctx context.Context, def *config.Queue, positions [
 			seq := history.BatchOf(pos)
 			batch, err := batches.read(seq, func() (*wire.Stored, error) { return t.Wire.Read(ctx, t.history.Stream, wire.Look{Seq: seq}) })
 			if batch != nil {
-				if job, damaged := history.Unpack(batch.Data, pos); damaged == nil {
-					entries[i].Job = *job
+				if e, damaged := history.UnpackEntry(batch.Data, pos); damaged == nil {
+					entries[i] = *e
 				}
 			}
 			return err
@@ -217,7 +217,7 @@ func (t *Tracker) readToSave(ctx context.Context, def *config.Queue, positions [
 	err := t.loop.Call(func() {
 		for i, e := range entries {
 			if end, ok := t.catalog.LatestAt(positions[i]); ok && e.State.Ended() && !hasExpired(def, &e.Job) && !t.q.Erased(e.Key, e.EndedAt) {
-				saved = append(saved, history.Entry{Job: e.Job, Rank: end.Seq})
+				saved = append(saved, history.Entry{Job: e.Job, Rank: end.Seq, Input: e.Input})
 			}
 		}
 	})

@@ -44,7 +44,7 @@ func (svc *Service) Erase(ctx context.Context, name, key string) (*api.Erased, e
 		return nil, errAgentTooOldToErase
 	}
 	def, _ := svc.node.Definition(name)
-	done := &api.Erased{Queue: name, Key: key}
+	done := &api.Erased{Queue: name, Key: key, PayloadsRemain: def.KeptPayload() > 0}
 	if err := svc.eraseSchedules(ctx, done); err != nil { // first, so that no schedule adds a job afterwards
 		return nil, apierror.PartialErase(err)
 	}

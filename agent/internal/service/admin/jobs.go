@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/broker/headers"
 	"github.com/fairlead/fairlead/agent/internal/nats/finder"
 	"github.com/fairlead/fairlead/agent/internal/service/apierror"
 	"github.com/fairlead/fairlead/agent/internal/service/node/leadercall"
@@ -124,4 +125,14 @@ func (svc *Service) Content(ctx context.Context, job *api.Job) (*api.Content, er
 	def, _ := svc.node.Definition(job.Queue)
 	c, err := svc.node.Client.Content(ctx, &def, job)
 	return c, apierror.Broker(err)
+}
+
+// EndedContent returns the payload and headers that the history keeps of an ended job. If it has none, the content is nil, and
+// why gives the reason.
+func (svc *Service) EndedContent(ctx context.Context, def *config.Queue, job *api.Job) (_ *api.Content, why string, _ error) {
+	input, why, err := svc.node.Client.Jobs.Input(ctx, def, job)
+	if input == nil {
+		return nil, why, err
+	}
+	return new(headers.Show(input.Data, headers.Read(input.Header), def.Limits.MaxPayload)), "", nil
 }
