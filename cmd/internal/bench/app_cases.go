@@ -97,8 +97,12 @@ func (o *Options) initQueues(c Case) (string, error) {
 		return "", errors.New("bench: init's file: its queue must have a storage section")
 	}
 	storage["replicas"] = c.replicas
+	history, ok := queue["history"].(map[string]any)
+	if !ok {
+		return "", errors.New("bench: init's file: its queue must have a history section")
+	}
 	if c.app.fullHistory {
-		queue["history"] = map[string]any{"max_age": queue["history"], "max_jobs": o.historyJobs()}
+		history["max_jobs"] = o.historyJobs()
 	}
 	if c.app.hold.inFlight > 0 {
 		queue["plans"] = map[string]any{heldTenant: map[string]any{"in_flight": c.app.hold.inFlight}}
