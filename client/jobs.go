@@ -142,6 +142,11 @@ func encodeJobQuery(q api.JobQuery) string {
 	if q.WithoutPaused {
 		query.Set("without_paused", "true")
 	}
+	for name, at := range map[string]time.Time{"since": q.Since, "until": q.Until} {
+		if !at.IsZero() {
+			query.Set(name, at.UTC().Format(time.RFC3339Nano))
+		}
+	}
 	return query.Encode()
 }
 

@@ -565,6 +565,8 @@ paths:
         - {$ref: "#/components/parameters/OfKind"}
         - {name: retries, in: query, description: "only a framework's retries", schema: {type: boolean, default: false}}
         - {name: without_paused, in: query, description: "leave out the retrying jobs that have paused between their steps", schema: {type: boolean, default: false}}
+        - {name: since, in: query, description: "only jobs that ended at this time or later; a duration such as 2h counts back from now. Not with wait, or a state that has not ended", schema: {type: string, minLength: 1}}
+        - {name: until, in: query, description: "only jobs that ended at this time or earlier; otherwise like since", schema: {type: string, minLength: 1}}
         - {$ref: "#/components/parameters/ListMax"}
         - {$ref: "#/components/parameters/After"}
         - {$ref: "#/components/parameters/JobWait"}

@@ -178,6 +178,9 @@ type JobQuery struct {
 	Retries bool          // only a framework's retries; see [Job.Retry]
 	// WithoutPaused leaves out the jobs that are [JobPaused].
 	WithoutPaused bool
+	// Since and Until select the jobs that have ended in that period, including both times. Zero means no bound. State
+	// must then be empty or one that ends a job. Agents before 1.3.0 refuse them.
+	Since, Until time.Time
 }
 
 // JobWait is a request to wait for a job to end. It is one line of the body of POST /v1/queues/{queue}/jobs/wait. It

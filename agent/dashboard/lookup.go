@@ -12,6 +12,7 @@ import (
 	"github.com/fairlead/fairlead/agent/broker/names"
 	"github.com/fairlead/fairlead/config"
 	"github.com/fairlead/fairlead/internal/parse"
+	"github.com/fairlead/fairlead/internal/period"
 )
 
 const (
@@ -59,7 +60,7 @@ func (h *handler) serveTenant(w http.ResponseWriter, r *http.Request) {
 }
 
 // serveJobs handles /jobs?queue=. It responds with one job if the "seq" parameter is given. Otherwise it responds with
-// a page of jobs, filtered by the parameters "id", "key", "kind", "state", "retries" and "after".
+// a page of jobs, filtered by the parameters "id", "key", "kind", "state", "retries", "since", "until" and "after".
 //
 // Only a signed-in visitor gets a job's errors. Output and progress are as sensitive as its payload, so only an
 // operator gets them, and only in a lookup by "seq".
@@ -109,6 +110,9 @@ func (h *handler) findJobs(ctx context.Context, query url.Values) (*api.JobList,
 	q.WithoutPaused = q.State == api.JobRetrying
 	if q.State != "" && q.State != api.JobPaused && !q.State.Valid() {
 		return nil, badRequest("state=%.64q is not a job state: use one of %v", q.State, append(api.JobStates(), api.JobPaused))
+	}
+	if err := period.Read(&q, query, time.Now()); err != nil {
+		return nil, badRequest("%v", err)
 	}
 	if query.Has("key") {
 		q.Key = new(query.Get("key"))

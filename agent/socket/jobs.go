@@ -13,6 +13,7 @@ import (
 	"github.com/fairlead/fairlead/agent/broker/headers"
 	"github.com/fairlead/fairlead/config"
 	"github.com/fairlead/fairlead/internal/parse"
+	"github.com/fairlead/fairlead/internal/period"
 )
 
 // maxQueryID limits the length of a job id in a query, in bytes. It exceeds maxID, because a job that is published
@@ -88,6 +89,9 @@ func (x *exchange) handleListJobs() (any, error) {
 		return nil, badRequest("state=%.64q is not a job state: use one of %s", x.query.Get("state"), states)
 	case q.Wait > 0 && (q.ID == "" || q.State != ""):
 		return nil, badRequest("the wait parameter needs an id, and cannot be combined with the state parameter. To wait for a job to end, give its id and leave out the state")
+	}
+	if err := period.Read(&q, x.query.Values, time.Now()); err != nil {
+		return nil, badRequest("%v", err)
 	}
 	return x.runJobQuery(q.Payload, func(ctx context.Context, overflow bool) (any, error) { return nil, x.writeJobList(ctx, q, overflow) })
 }

@@ -56,7 +56,7 @@ var routes = []route{
 	{method: "GET", path: "/v1/queues", faces: onBoth, serve: (*exchange).handleListQueues},
 	{method: "GET", path: "/v1/queues/{}", faces: onBoth, params: []string{"keys"}, serve: (*exchange).handleGetQueue},
 	{method: "GET", path: "/v1/queues/{}/peek", faces: onBoth, params: []string{"max", "priority", "key"}, serve: (*exchange).handlePeek},
-	{method: "GET", path: "/v1/queues/{}/jobs", faces: onBoth, params: []string{"id", "key", "state", "kind", "retries", "without_paused", "max", "after", "wait", "payload"}, readsJobs: true, serve: (*exchange).handleListJobs},
+	{method: "GET", path: "/v1/queues/{}/jobs", faces: onBoth, params: []string{"id", "key", "state", "kind", "retries", "without_paused", "since", "until", "max", "after", "wait", "payload"}, readsJobs: true, serve: (*exchange).handleListJobs},
 	{method: "GET", path: "/v1/queues/{}/jobs/{}", faces: onBoth, params: []string{"wait", "payload"}, readsJobs: true, serve: (*exchange).handleGetJob},
 	{method: "POST", path: "/v1/queues/{}/jobs/wait", faces: onBoth, hasBody: true, readsJobs: true, serve: (*exchange).handleWaitForJobs},
 	{method: "POST", path: "/v1/queues/{}/jobs/cancel", faces: onBoth, hasBody: true, serve: (*exchange).handleCancelJob},

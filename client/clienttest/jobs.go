@@ -16,6 +16,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/internal/parse"
+	"github.com/fairlead/fairlead/internal/period"
 )
 
 const defaultPage = 100
@@ -34,6 +35,7 @@ type history struct {
 	dropped  bool // the worker could not send the output
 
 	deadReason string
+	endedAt    time.Time
 
 	paused      api.PauseReason // why the job has paused, until it starts again
 	pausedUntil time.Time
@@ -147,7 +149,7 @@ func (m *Message) apply(s api.Settlement) api.Status {
 
 func (m *Message) end(outcome api.JobState) {
 	m.finished = true
-	m.outcome = outcome
+	m.outcome, m.endedAt = outcome, time.Now()
 }
 
 // withdrawLocked ends a cancelled or purged job, and frees its id for reuse.
@@ -176,7 +178,7 @@ func (q *queue) snapshot(payloads bool) []api.Job {
 		m.showSteps(&j, payloads)
 		switch {
 		case m.finished:
-			j.State = m.outcome
+			j.State, j.EndedAt = m.outcome, m.endedAt
 			j.Reason = m.deadReason
 		case m.taken:
 			j.State = api.JobRunning
@@ -260,10 +262,14 @@ func (q *queue) jobs(_ http.ResponseWriter, r *http.Request, _ []string) (any, *
 	if err != nil || from < 0 {
 		return nil, badRequest(errors.New(`the after parameter is not a cursor of this list: pass the "next" value from the previous page`))
 	}
+	asked := api.JobQuery{State: state}
+	if err := period.Read(&asked, query, time.Now()); err != nil {
+		return nil, badRequest(err)
+	}
 	found := q.find(r, func(j api.Job) bool {
 		return matchesFilter(query, "id", j.ID) && matchesFilter(query, "key", j.Key) && state.Selects(&j) &&
 			matchesFilter(query, "kind", j.Kind) && (j.Retry || query.Get("retries") != "true") &&
-			(j.ShownState() != api.JobPaused || query.Get("without_paused") != "true")
+			(j.ShownState() != api.JobPaused || query.Get("without_paused") != "true") && period.Selects(asked.Since, asked.Until, &j)
 	})
 	if query.Has("id") {
 		slices.Reverse(found)

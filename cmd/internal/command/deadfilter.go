@@ -76,10 +76,15 @@ func setTimeOrAgo(target *time.Time, now time.Time) func(string) error {
 var olderAgentRefusal = regexp.MustCompile(
 	`^parameter "\w+"( is unknown here|: this call takes none)|^the body cannot be read \((.*unknown|until cannot be)|^"summary" is no dead letter|^(the API has )?no such call`)
 
+func isOlderAgentRefusal(err error) bool {
+	refusal, ok := errors.AsType[*api.Error](err)
+	return ok && (refusal.Code == api.CodeBadRequest || refusal.Code == api.CodeNotFound) && olderAgentRefusal.MatchString(refusal.Message)
+}
+
 // explainOlderAgent wraps err with advice to upgrade if it shows that the agent is too old for the request. It returns
 // other errors unchanged.
 func explainOlderAgent(err error) error {
-	if refusal, ok := errors.AsType[*api.Error](err); ok && (refusal.Code == api.CodeBadRequest || refusal.Code == api.CodeNotFound) && olderAgentRefusal.MatchString(refusal.Message) {
+	if isOlderAgentRefusal(err) {
 		return fmt.Errorf("nothing was changed, because the agent runs an older version than this command. Upgrade the agent first (%w)", err)
 	}
 	return err

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -170,11 +171,15 @@ between its steps, or waits for a signal. --state retrying lists paused jobs too
 their state in the API. If the queue keeps a history, you can also list these states: done,
 cancelled, expired, evicted, purged, replaced.
 
+--since and --until select ended jobs by the time of their end. A list with ended jobs has a last
+column, RAN, which shows how long each job's last attempt took.
+
 A retry by Celery or Active Job is a new job, which is delayed until it is due. The list marks it as
 a retry, and shows the error that caused it if the queue keeps a history.`,
 		Example: `  fairlead jobs orders --state running
   fairlead jobs orders --state retrying --key acme -o json
   fairlead jobs orders --state delayed --retries
+  fairlead jobs orders --state done --since 24h --until 12h
   fairlead jobs orders --kind billing.send_invoice`,
 		Args: cobra.ExactArgs(1),
 	}
@@ -185,26 +190,41 @@ a retry, and shows the error that caused it if the queue keeps a history.`,
 	command.Flags().StringVar(&q.ID, "id", "", "only jobs with this id")
 	addKindFlag(command, &q.Kind)
 	command.Flags().BoolVar(&q.Retries, "retries", false, "only the retries that a framework has scheduled")
+	now := time.Now()
+	command.Flags().Func("since", "only jobs that ended at this `time` or later; 2h means two hours ago", setTimeOrAgo(&q.Since, now))
+	command.Flags().Func("until", "only jobs that ended at this `time` or earlier; 2h means two hours ago", setTimeOrAgo(&q.Until, now))
 	command.Flags().StringVar(&q.After, "after", "", "show the next page; pass the cursor that was printed with the previous page")
 	command.ValidArgsFunction = completeQueue(socket)
 	setQuery(a, command, socket, func(ctx context.Context, c *client.Client, args []string) (*api.JobList, error) {
 		q.State, q.Key, q.Max = api.JobState(*state), key(), *most
-		return c.Jobs(ctx, args[0], q)
+		list, err := c.Jobs(ctx, args[0], q)
+		if (!q.Since.IsZero() || !q.Until.IsZero()) && isOlderAgentRefusal(err) {
+			err = fmt.Errorf("the agent is too old to select jobs with --since and --until: upgrade it to 1.3.0 or later (%w)", err)
+		}
+		return list, err
 	}, printJobs)
 	return command
 }
 
 func printJobs(w io.Writer, list *api.JobList) {
 	const detailWidth = 70
-	t := newLockTable(w, list.Jobs, func(j *api.Job) string { return j.Kind }, func(j *api.Job) string { return j.Lock },
-		"SEQ", "STATE", "LEVEL", "TENANT", "ID", "KIND", "LOCK", "ATTEMPT", "AGE", "DETAIL")
+	columns := []any{"SEQ", "STATE", "LEVEL", "TENANT", "ID", "KIND", "LOCK", "ATTEMPT", "AGE", "DETAIL"}
+	hasEnded := slices.ContainsFunc(list.Jobs, func(j api.Job) bool { return j.State.Ended() })
+	if hasEnded { // last, so that the other columns keep their places for scripts
+		columns = append(columns, "RAN")
+	}
+	t := newLockTable(w, list.Jobs, func(j *api.Job) string { return j.Kind }, func(j *api.Job) string { return j.Lock }, columns...)
 	for i := range list.Jobs {
 		j, age := &list.Jobs[i], "-"
 		if !j.EnqueuedAt.IsZero() {
 			age = formatSeconds(time.Since(j.EnqueuedAt).Seconds())
 		}
-		t.row(formatSeq(j), j.ShownState(), j.Priority, keyName(j.Key), cmp.Or(j.ID, "-"), cmp.Or(j.Kind, "-"), cmp.Or(j.Lock, "-"),
-			j.Attempt, age, truncate(jobDetail(j), detailWidth))
+		cells := []any{formatSeq(j), j.ShownState(), j.Priority, keyName(j.Key), cmp.Or(j.ID, "-"), cmp.Or(j.Kind, "-"), cmp.Or(j.Lock, "-"), j.Attempt, age}
+		if detail := truncate(jobDetail(j), detailWidth); hasEnded {
+			t.row(append(cells, cmp.Or(detail, "-"), formatRunTime(j))...)
+		} else {
+			t.row(append(cells, detail)...)
+		}
 	}
 	t.flush()
 	if list.Next != "" {
@@ -213,6 +233,18 @@ func printJobs(w io.Writer, list *api.JobList) {
 	if list.Note != "" {
 		fmt.Fprintln(w, printable(list.Note))
 	}
+}
+
+// formatRunTime returns how long the last attempt of an ended job took, or "-" if that is unknown.
+func formatRunTime(j *api.Job) string {
+	if len(j.Attempts) == 0 || !j.State.Ended() {
+		return "-"
+	}
+	last := j.Attempts[len(j.Attempts)-1]
+	if last.StartedAt.IsZero() || last.EndedAt.IsZero() {
+		return "-"
+	}
+	return max(last.EndedAt.Sub(last.StartedAt), 0).Round(time.Millisecond).String()
 }
 
 // jobDetail returns the DETAIL column of "fairlead jobs". A framework's retry says that it is one, and shows the error

@@ -19,7 +19,7 @@ var selectingFlags = map[string][]string{
 	"dead show":        deadFilterFlags,
 	"dead summary":     deadFilterFlags,
 	"job":              {"id", "key"},
-	"jobs":             {"id", "key", "kind", "state"},
+	"jobs":             {"id", "key", "kind", "since", "state", "until"},
 	"pause":            {"key", "kind"},
 	"peek":             {"key", "priority"},
 	"purge":            {"key", "kind"},

@@ -3,8 +3,8 @@
 /** @import { Column } from '../table.js' */
 import { findJobs } from '../data.js';
 import { h } from '../dom.js';
-import { hereWith, jobLink, kindLink, queueLink, tenantLink } from '../links.js';
-import { badge, between, card, delayedRetries, empty, notice, tab } from '../parts.js';
+import { go, hereWith, jobLink, kindLink, queueLink, tenantLink } from '../links.js';
+import { badge, between, button, card, delayedRetries, empty, notice, tab } from '../parts.js';
 import { table } from '../table.js';
 import { short, visible } from '../words.js';
 
@@ -35,6 +35,19 @@ export const kindColumn = (rows) => (rows.some((row) => row.kind)
 /** The column of the times at which jobs may start, if any has one. @type {(jobs: Job[], now: string) => Column<Job>[]} */
 const dueColumn = (jobs, now) => (jobs.some((job) => job.next_at) ? [{ name: 'Due', cell: (job) => (job.next_at ? `in ${between(now, job.next_at)}` : '–') }] : []);
 
+/** @type {(job: Job) => string} */
+function runTime({ ended_at: ended, attempts }) {
+  const last = attempts.at(-1);
+  if (!ended || !last?.started_at || !last.ended_at) return '–';
+  const milliseconds = Math.max(Date.parse(last.ended_at) - Date.parse(last.started_at), 0);
+  return milliseconds < 1000 ? `${milliseconds} ms` : between(last.started_at, last.ended_at);
+}
+
+/** The columns of the jobs' ends and of their last attempts' durations, if any has ended. @type {(jobs: Job[], now: string) => Column<Job>[]} */
+const endColumns = (jobs, now) => (jobs.some((job) => job.ended_at)
+  ? [{ name: 'Ended', kind: 'minor', cell: (job) => (job.ended_at ? `${between(job.ended_at, now)} ago` : '–') }, { name: 'Ran', cell: runTime }]
+  : []);
+
 /** @type {(jobs: Job[], now: string) => HTMLElement} */
 export const jobTable = (jobs, now) => table('jobs', jobs, [
   { name: 'Job', kind: 'name', cell: jobLink },
@@ -44,6 +57,7 @@ export const jobTable = (jobs, now) => table('jobs', jobs, [
   { name: 'Tenant', cell: (job) => tenantLink(job.queue, job.key) },
   { name: 'Published', cell: (job) => (job.enqueued_at ? `${between(job.enqueued_at, now)} ago` : '–') },
   ...dueColumn(jobs, now),
+  ...endColumns(jobs, now),
   { name: 'Attempts', kind: 'minor', cell: (job) => String(job.attempt) },
   { name: 'Last error', kind: 'wide', cell: (job) => errorLine(job.attempts.findLast((attempt) => attempt.error)?.error ?? job.retry_error ?? '') },
 ], (job) => ({ 'data-row': `${job.queue} ${job.seq ?? job.delayed}` }));
@@ -84,14 +98,26 @@ function retriesHint(queue, { retries, state }) {
     h('a', { href: hereWith({ state: 'delayed', retries: 'true', after: '' }) }, 'Show those retries'));
 }
 
+/** Selects ended jobs by the time of their end. @type {(query: Record<string, string>) => HTMLElement} */
+const periodChoice = (query) => h('nav.chips', { 'aria-label': 'Period' }, ...['since', 'until'].map((bound) => (
+  button(`Ended ${bound}${query[bound] ? ` ${visible(query[bound])}` : '…'}`, () => {
+    const time = prompt(`Ended ${bound}: a time such as 2027-01-04T09:00:00Z, or 2h for two hours ago. Leave it empty for no bound.`, query[bound] ?? '');
+    if (time !== null) go(hereWith({ [bound]: time.trim(), after: '' }));
+  }, 'period'))));
+
+/** @type {(state: string) => boolean} */
+const listsEnded = (state) => state !== '' && !UNFINISHED.includes(state);
+
 /** A list opens on the unfinished jobs, but that of an id on all. @type {(queue: Queue, query: Record<string, string>, now: string) => HTMLElement} */
 export function jobList(queue, query, now) {
-  const shown = query.state || (query.id || query.after ? 'all' : '');
+  const shown = query.state || (query.id || query.after || query.since || query.until ? 'all' : '');
   const states = [...(query.id ? [] : ['']), 'all', ...Object.keys(TONES)];
   const asked = { ...query, queue: queue.name };
   return card('Jobs', query.id ? `With the id ${visible(query.id)}.` : '',
     query.kind && h('p.hint', {}, 'Of the kind ', h('bdi', {}, visible(query.kind)), '. ', h('a', { href: hereWith({ kind: '', after: '' }) }, 'Show all kinds')),
     retriesHint(queue, query),
-    h('nav.chips', { 'aria-label': 'State' }, ...states.map((state) => tab(hereWith({ state, after: '' }), state || 'unfinished', state === shown))),
+    h('nav.chips', { 'aria-label': 'State' }, ...states.map((state) => (
+      tab(hereWith({ state, after: '', ...(!listsEnded(state) && { since: '', until: '' }) }), state || 'unfinished', state === shown)))),
+    listsEnded(shown) && periodChoice(query),
     ...(shown ? onePage({ ...asked, state: shown }, now) : unfinished(asked, now)));
 }

@@ -88,7 +88,10 @@ func (f *Finder) sendQuery(ctx context.Context, queue string, q tracker.Query) (
 func (f *Finder) collect(ctx context.Context, queue string, q tracker.Query) (all tracker.Result, err error) {
 	limit, size, moved := q.Max, 0, time.Now()
 	for {
-		q.Max = limit + 1 - len(all.Found) // one extra job shows whether there is a next page
+		q.Max = limit + 1 - len(all.Found)          // one extra job shows whether there is a next page
+		if !q.Since.IsZero() || !q.Until.IsZero() { // Max counts the jobs that the leader reads, and most may lie outside the period
+			q.Max = max(q.Max, defaultPage)
+		}
 		r, err := f.sendQuery(ctx, queue, q)
 		all.Cancelled.Waiting += r.Cancelled.Waiting
 		all.Cancelled.Running += r.Cancelled.Running
@@ -194,6 +197,7 @@ func (f *Finder) Jobs(ctx context.Context, def config.Queue, q api.JobQuery) (*a
 			`after=%.64q is not a cursor of this list: pass the "next" value from the previous page, with the same filters`, q.After)}
 	}
 	query := tracker.Query{ID: q.ID, Key: q.Key, State: q.State, Kind: q.Kind, Retries: q.Retries, Max: cmp.Or(q.Max, defaultPage), After: after}
+	query.Since, query.Until = q.Since, q.Until
 	switch {
 	case q.State == api.JobPaused && q.WithoutPaused:
 		return &api.JobList{Jobs: []api.Job{}}, nil

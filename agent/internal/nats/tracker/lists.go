@@ -24,7 +24,7 @@ const maxRowsPerStep = 1 << 15
 // listed from the history only if dead letters are disabled.
 func (s *search) needsSource(from source) bool {
 	switch {
-	case !from.canHold(s.State):
+	case !from.canHold(s.State), from <= fromQueue && (!s.Since.IsZero() || !s.Until.IsZero()):
 		return false
 	case from == fromDead:
 		return s.def.DeadLetters.Enabled
@@ -76,7 +76,21 @@ func (s *search) pageOfList() (page, error) {
 			p.next = &Cursor{Source: later}
 		}
 	}
-	return p, nil
+	return s.stopBeforeSince(p)
+}
+
+// stopBeforeSince makes p the last page if it reaches history that was stored before the query's period. An entry is stored after
+// its job's end, so no earlier entry can match. The ends themselves are not in order, because a trim stores old entries again.
+func (s *search) stopBeforeSince(p page) (page, error) {
+	const maxClockSkew = time.Minute // between the leader that ended a job and the server
+	if s.Since.IsZero() || len(p.refs) == 0 || p.refs[0].source != fromHistory {
+		return p, nil
+	}
+	oldest, err := s.readBatch(p.refs[len(p.refs)-1].Pos)
+	if oldest != nil && oldest.Time.Add(maxClockSkew).Before(s.Since) {
+		p.next = nil
+	}
+	return p, err
 }
 
 // collectPage gathers one page of job locations from the stream that the given cursor points into, starting after the

@@ -11,6 +11,7 @@ import (
 	"github.com/fairlead/fairlead/agent/broker/names"
 	"github.com/fairlead/fairlead/agent/internal/core/history"
 	"github.com/fairlead/fairlead/agent/internal/nats/idkeeper"
+	"github.com/fairlead/fairlead/internal/period"
 )
 
 // Query is an agent's request to the tracker at a queue's leader. It asks for one job if Seq is set, for the jobs of an
@@ -27,6 +28,9 @@ type Query struct {
 	Retries bool `json:"retries,omitempty"`
 	// Paused, unless it is nil, restricts the query to the jobs that are [api.JobPaused], or to all others.
 	Paused *bool `json:"paused,omitempty"`
+	// Since and Until, unless both are zero, restrict the query to the jobs that have ended in that period.
+	Since time.Time `json:"since,omitzero"`
+	Until time.Time `json:"until,omitzero"`
 	// Input makes a query by Seq ask for [Found.Input]. An older leader ignores it.
 	Input bool `json:"input,omitempty"`
 	// Watch requests a [Notice] when one of the jobs in the result ends.
@@ -50,11 +54,11 @@ type Query struct {
 	StoreFull bool `json:"store_full,omitempty"`
 }
 
-// MatchesNewerFilters reports whether job satisfies the query's filters by kind, by retry, by pause and by being unfinished.
-// Older leaders ignore those filters, so the asking agent applies them too.
+// MatchesNewerFilters reports whether job satisfies the query's filters by kind, by retry, by pause, by period and by being
+// unfinished. Older leaders ignore those filters, so the asking agent applies them too.
 func (q *Query) MatchesNewerFilters(job *api.Job) bool {
 	return (q.Kind == "" || q.Kind == job.Kind) && (!q.Retries || names.IsRetryHandle(job.Delayed)) && !(q.Unfinished && job.State.Ended()) &&
-		(q.Paused == nil || *q.Paused == (job.ShownState() == api.JobPaused))
+		(q.Paused == nil || *q.Paused == (job.ShownState() == api.JobPaused)) && period.Selects(q.Since, q.Until, job)
 }
 
 // Selection says which delayed jobs to cancel. Handle, Key and ID are optional filters, and a job must match all that
