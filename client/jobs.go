@@ -161,6 +161,19 @@ func (c *Client) CancelJob(ctx context.Context, queue string, ref JobRef) (*api.
 	return call[api.Cancelled](ctx, c, request{method: http.MethodPost, path: queuePath(queue) + "/jobs/cancel", json: body})
 }
 
+// Rerun publishes a copy of a done job, and returns the copy's sequence. It needs the admin socket, and the queue's
+// history.max_payload. An ID selects the newest ended job, and needs a Key if several tenants have that ID.
+//
+// Each call makes one copy, so look the id up before you repeat a call whose outcome is unknown. An *Error with
+// not_rerunnable says why the job cannot run again.
+func (c *Client) Rerun(ctx context.Context, queue string, ref JobRef) (*api.Rerun, error) {
+	if err := ref.check(); err != nil {
+		return nil, err
+	}
+	body := api.RerunRequest{Seq: ref.Seq, ID: ref.ID, Key: ref.Key}
+	return call[api.Rerun](ctx, c, request{method: http.MethodPost, path: queuePath(queue) + "/rerun", json: body})
+}
+
 // PurgeJobs removes all waiting jobs through the app socket. The queue must allow this with app_cancel: true. Delayed
 // and running jobs are not affected. Operators use [Client.Purge] instead.
 func (c *Client) PurgeJobs(ctx context.Context, queue string) (*api.Purged, error) {

@@ -1003,6 +1003,24 @@ paths:
         "404": {$ref: "#/components/responses/UnknownQueue"}
         "503": {$ref: "#/components/responses/Unavailable"}
         default: {$ref: "#/components/responses/Other"}
+  /v1/queues/{queue}/rerun:
+    parameters: [{$ref: "#/components/parameters/Queue"}]
+    post:
+      operationId: rerun
+      tags: [control]
+      x-fairlead-sockets: [admin]
+      summary: "Publish one copy of a done job whose payload the history keeps"
+      requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/RerunRequest"}}}}
+      responses:
+        "201": {description: "the copy is stored", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/Rerun"}}}}
+        "400": {$ref: "#/components/responses/BadKey"}
+        "404": {$ref: "#/components/responses/UnknownJob"}
+        "409": {$ref: "#/components/responses/NotRerunnable"}
+        "413": {$ref: "#/components/responses/TooLarge"}
+        "429": {$ref: "#/components/responses/QueueFull"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/OutcomeUnknown"}
+        default: {$ref: "#/components/responses/Other"}
   /v1/queues/{queue}/cancel:
     parameters: [{$ref: "#/components/parameters/Queue"}]
     post:
@@ -1335,6 +1353,7 @@ components:
     NoSteps: {description: "the queue lacks the steps setting, or the delivery is over and its status is the code", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {allOf: [{$ref: "#/components/schemas/ErrorBody"}], properties: {error: {properties: {code: {enum: [needs_steps, already_settled, cancelled, expired, lease_lost, unavailable]}}}}}}}}
     StepTooLarge: {description: "the name or the value is too large, or the job would exceed 1,000 steps or steps.max_bytes: reject the job", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {allOf: [{$ref: "#/components/schemas/ErrorBody"}], properties: {error: {properties: {code: {enum: [payload_too_large]}}}}}}}}
     NotSignalled: {description: "the queue lacks the steps setting, the wait has timed out, the job is still delayed, or several jobs have the id", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {allOf: [{$ref: "#/components/schemas/ErrorBody"}], properties: {error: {properties: {code: {enum: [needs_steps, wait_timed_out, job_delayed, ambiguous_id]}}}}}}}}
+    NotRerunnable: {description: "the job cannot run again, or several tenants have the id", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {allOf: [{$ref: "#/components/schemas/ErrorBody"}], properties: {error: {properties: {code: {enum: [not_rerunnable, ambiguous_id]}}}}}}}}
     StepsFull: {description: "the stream of steps has reached storage.step_bytes: fail the attempt", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {allOf: [{$ref: "#/components/schemas/ErrorBody"}], properties: {error: {properties: {code: {enum: [queue_full]}}}}}}}}
     NeedsFairShare: {description: "the queue does not tell its tenants apart", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {allOf: [{$ref: "#/components/schemas/ErrorBody"}], properties: {error: {properties: {code: {enum: [needs_fair_share]}}}}}}}}
     TooLarge: {description: "beyond max_payload, 64 MiB, or the server's own limit; of settlements, 4 MiB", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {allOf: [{$ref: "#/components/schemas/ErrorBody"}], properties: {error: {properties: {code: {enum: [payload_too_large]}}}}}}}}
@@ -1359,7 +1378,7 @@ components:
       description: names an error for programs
       enum: [bad_request, priority_out_of_range, invalid_key, invalid_weight, invalid_header, forbidden, unknown_queue, unknown_capsule, unknown, unknown_handle, unknown_job, replaced,
         not_found, method_not_allowed, unknown_session, needs_fair_share, payload_too_large, queue_full, internal, broker_unavailable,
-        unknown_schedule, schedule_in_config, needs_steps, wait_timed_out, job_delayed, ambiguous_id,
+        unknown_schedule, schedule_in_config, needs_steps, wait_timed_out, job_delayed, ambiguous_id, not_rerunnable,
         overloaded, outcome_unknown, already_settled, cancelled, expired, lease_lost, unavailable]
     Status:
       description: "what became of a settlement. unavailable: not known to be done, ask again"
@@ -2274,6 +2293,19 @@ components:
         id: {type: string, minLength: 1}
         key: {type: string, description: "all jobs of this tenant; with id: only this tenant's"}
         all: {type: boolean}
+    RerunRequest:
+      type: object
+      properties:
+        seq: {type: integer, format: int64}
+        id: {type: string, description: "instead of seq: the newest ended job with this id"}
+        key: {type: string, description: "the tenant of id; needed if several tenants have that id"}
+    Rerun:
+      type: object
+      required: [queue, of, seq]
+      properties:
+        queue: {type: string}
+        of: {type: integer, format: int64, description: the done job}
+        seq: {type: integer, format: int64, description: its copy}
     Woken:
       type: object
       required: [woken]

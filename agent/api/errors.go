@@ -33,6 +33,7 @@ const (
 	CodeWaitTimedOut     Code = "wait_timed_out" // a signal came too late
 	CodeJobDelayed       Code = "job_delayed"    // the job has not entered its queue yet
 	CodeAmbiguousID      Code = "ambiguous_id"   // several unfinished jobs have the id
+	CodeNotRerunnable    Code = "not_rerunnable" // the job is not done, lacks its payload, or would not run once more
 	CodeNotFound         Code = "not_found"
 	CodeMethodNotAllowed Code = "method_not_allowed"
 	CodeOverloaded       Code = "overloaded" // the agent has reached one of its own limits
@@ -46,7 +47,7 @@ var statuses = map[Code]int{
 	CodeUnknownSession: 409, CodeNeedsFairShare: 409, CodeNeedsSteps: 409, CodeReplaced: 409,
 	CodePriority: 400, CodeInvalidKey: 400, CodeInvalidWeight: 400, CodeInvalidHeader: 400, CodeBadRequest: 400,
 	CodePayloadTooLarge: 413, CodeQueueFull: 429, CodeBroker: 503, CodeOverloaded: 503, CodeOutcomeUnknown: 504,
-	CodeUnknownSchedule: 404, CodeFileSchedule: 409, CodeWaitTimedOut: 409, CodeJobDelayed: 409, CodeAmbiguousID: 409,
+	CodeUnknownSchedule: 404, CodeFileSchedule: 409, CodeWaitTimedOut: 409, CodeJobDelayed: 409, CodeAmbiguousID: 409, CodeNotRerunnable: 409,
 	// A call about one delivery fails with the delivery's status as its code.
 	Code(StatusAlreadySettled): 409, Code(StatusExpired): 409, Code(StatusLeaseLost): 409, Code(StatusCancelled): 409, Code(StatusUnavailable): 409,
 	CodeMethodNotAllowed: 405, CodeForbidden: 403,

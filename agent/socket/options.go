@@ -30,6 +30,8 @@ type Options struct {
 	Book     *delivery.Book
 	// EndedContent returns the payload that the history keeps of an ended job, or nil and the reason. It may be nil.
 	EndedContent func(ctx context.Context, def *config.Queue, job *api.Job) (c *api.Content, why string, err error)
+	// Rerun publishes one copy of a done job. If it is nil, that call is refused.
+	Rerun func(ctx context.Context, queue string, r api.RerunRequest) (*api.Rerun, error)
 	// Schedules performs the API calls that manage schedules.
 	Schedules Schedules
 	// RunSchedule publishes one job of a tenant's schedule now. If it is nil, that call is refused.

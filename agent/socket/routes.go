@@ -85,6 +85,7 @@ var routes = []route{
 	{method: "POST", path: "/v1/queues/{}/purge", faces: onAdmin, params: []string{"max", "until", "kind"}, serve: (*exchange).handlePurge},
 	{method: "POST", path: "/v1/queues/{}/cancel", faces: onAdmin, hasBody: true, serve: (*exchange).handleCancel},
 	{method: "POST", path: "/v1/queues/{}/wake", faces: onAdmin, hasBody: true, serve: (*exchange).handleWake},
+	{method: "POST", path: "/v1/queues/{}/rerun", faces: onAdmin, hasBody: true, serve: (*exchange).handleRerun},
 	{method: "POST", path: "/v1/queues/{}/kinds/{}/pause", faces: onAdmin, params: []string{"reason"}, serve: (*exchange).handlePauseKind},
 	{method: "POST", path: "/v1/queues/{}/kinds/{}/resume", faces: onAdmin, serve: (*exchange).handleResumeKind},
 	{method: "POST", path: "/v1/queues/{}/keys/{}/pause", faces: onAdmin, params: []string{"reason"}, serve: (*exchange).handlePause},

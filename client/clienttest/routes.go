@@ -51,6 +51,7 @@ func (a *Agent) routes(q *queue) map[string]handler {
 		"POST queues/*/pause":              q.pause,
 		"POST queues/*/resume":             q.pause,
 		"POST queues/*/wake":               q.wake,
+		"POST queues/*/rerun":              q.rerun,
 		"POST queues/*/purge":              q.purge,
 		"POST queues/*/kinds/*/pause":      q.pauseKind,
 		"POST queues/*/kinds/*/resume":     q.pauseKind,

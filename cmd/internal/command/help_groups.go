@@ -14,7 +14,7 @@ var helpGroups = []struct {
 	{"Run an agent:", []string{"init", "run", "demo"}},
 	{"Publish and work:", []string{"publish", "emit", "signal", "work", "pull", "snooze"}},
 	{"Inspect queues and jobs:", []string{"status", "top", "dashboard", "queues", "peek", "job", "jobs", "workers"}},
-	{"Manage queues and jobs:", []string{"pause", "resume", "wake", "weight", "cancel", "purge", "dead", "delayed", "schedules"}},
+	{"Manage queues and jobs:", []string{"pause", "resume", "wake", "rerun", "weight", "cancel", "purge", "dead", "delayed", "schedules"}},
 	{"Manage tenants:", []string{"tenant", "plan", "erase"}},
 	{"Configure and deploy:", []string{"validate", "schema", "permissions", "setup", "backup", "store", "replay"}},
 	{"Probes and hooks:", []string{"health", "wait", "drain"}},

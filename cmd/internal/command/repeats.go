@@ -23,6 +23,7 @@ var selectingFlags = map[string][]string{
 	"pause":            {"key", "kind"},
 	"peek":             {"key", "priority"},
 	"purge":            {"key", "kind"},
+	"rerun":            {"id", "key"},
 	"resume":           {"key", "kind"},
 	"schedules delete": {"key"},
 	"schedules list":   {"key"},

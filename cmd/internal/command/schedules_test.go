@@ -45,3 +45,19 @@ func TestSettingAScheduleWarnsOfSurprisingTimes(t *testing.T) {
 		t.Errorf("the warnings are %q", said)
 	}
 }
+
+func TestAScheduleIsPausedUntilItIsResumed(t *testing.T) {
+	s := newShell(t, clienttest.New(t))
+	set := []string{"schedules", "set", "default", "week/ly", "--key", "a&b", "--every", "5m"}
+	s.mustRun(0, set...)
+	s.mustRun(exitFailure, "schedules", "pause", "default", "week/ly")
+	s.mustRun(0, "schedules", "pause", "default", "week/ly", "--key", "a&b", "--reason", "wrong & late")
+	s.mustRun(0, set...)
+	if list := s.mustRun(0, "schedules", "list", "default"); !strings.Contains(list, ": wrong & late") {
+		t.Errorf("the list does not show the pause: %s", list)
+	}
+	s.mustRun(0, "schedules", "resume", "default", "week/ly", "--key", "a&b")
+	if list := s.mustRun(0, "schedules", "list", "default"); strings.Contains(list, "paused") {
+		t.Errorf("the list still shows the pause: %s", list)
+	}
+}

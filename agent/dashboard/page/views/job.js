@@ -1,6 +1,6 @@
 // One job: what happened to it, and why does it still wait?
 /** @import { Child, Job, JobPage, Overview, Queue, View } from '../types.js' */
-import { call, openDead, openPayload, retryOne, tell } from '../acts.js';
+import { call, open, openDead, openPayload, retryOne, tell } from '../acts.js';
 import { findJobs, FRESH } from '../data.js';
 import { h, redraw } from '../dom.js';
 import { go, jobName, jobURL, kindLink, queueLink, queueURL, tenantLink } from '../links.js';
@@ -28,6 +28,16 @@ async function retry({ queue, seq }) {
   const next = await retryOne(queue, seq);
   go(next ? jobURL(queue, next) : `${queueURL(queue)}/jobs`);
 }
+
+/** The dialog removes its button at the first click, so a double click makes one copy. @type {(job: Job) => void} */
+const rerun = (job) => open(`Run job ${jobName(job)} again`, {
+  tenant: keyName(job.key),
+  effect: 'A copy with the same id and payload runs from the start. The copy of a Celery task continues its chain, and overwrites its result.',
+}, '', [['Run again', async () => {
+  const copy = await call('POST', `${job.queue}/rerun`, { seq: job.seq });
+  go(jobURL(job.queue, copy.seq));
+  return `Its copy is job ${copy.seq}.`;
+}]]);
 
 /** @type {(job: Job) => Promise<void>} */
 async function cancel(job) {
@@ -86,7 +96,7 @@ function actions(job, page) {
   const hint = h('span.hint.look-only', {}, `To ${hasEnded(job) ? 'retry' : 'cancel'} it, `, ...howToAct());
   const payload = action('Payload…', () => showPayload(job), 'act');
   if (!hasEnded(job)) return [hint, payload, canWake(job) && action('Run now', () => wake(job), 'act.primary'), action('Cancel…', () => cancel(job), 'act.danger')];
-  if (job.state === 'done') return [payload];
+  if (job.state === 'done') return [h('span.hint.look-only', {}, 'To see its payload or run it again, ', ...howToAct()), payload, button('Run again…', () => rerun(job))];
   if (job.state !== 'dead' && !job.reason) return [];
   return [hint, button('Payload…', () => openDead({ queue: job.queue, seq: job.seq })), action('Retry', () => retry(job), 'act.primary')];
 }

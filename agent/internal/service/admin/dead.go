@@ -19,6 +19,9 @@ func (svc *Service) deadLetters(queue string) *repair.Service {
 		Broker: svc.node.Client, Queue: def, BrokerError: apierror.Broker,
 		PublishError: func(err error) error { return apierror.Publish(queue, err) },
 		Stored:       func(r broker.Receipt) { svc.publisher.AnnounceStored(queue, r, nil) },
+		Publish: func(ctx context.Context, p broker.Publication) (broker.Receipt, error) {
+			return svc.publisher.Publish(ctx, queue, p)
+		},
 		AwaitBackups: svc.node.AwaitBackups,
 		KeepSteps: func(ctx context.Context, d *deadletters.Letter) error {
 			return svc.steps.WithRoom(ctx, queue, func() error { return svc.node.Client.KeepSteps(ctx, d) })
@@ -45,6 +48,15 @@ func (svc *Service) DeadLetter(ctx context.Context, queue string, seq uint64) (*
 // priority level.
 func (svc *Service) RetryDead(ctx context.Context, queue string, r api.DeadRetry, level *int) (*api.DeadRetried, error) {
 	return svc.deadLetters(queue).Retry(ctx, r, level)
+}
+
+// Rerun publishes one copy of the done job that r selects.
+func (svc *Service) Rerun(ctx context.Context, queue string, r api.RerunRequest) (*api.Rerun, error) {
+	done, err := svc.deadLetters(queue).Rerun(ctx, r)
+	if err == nil {
+		svc.node.Log.Info("a done job was published again", "queue", queue, "seq", done.Of, "copy", done.Seq)
+	}
+	return done, err
 }
 
 // DropDead deletes the dead letter of job seq.

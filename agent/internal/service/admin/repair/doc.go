@@ -1,4 +1,5 @@
-// Package repair lists, summarises, retries and deletes a queue's dead letters, for operators.
+// Package repair lists, summarises, retries and deletes a queue's dead letters, for operators. It also publishes copies of
+// done jobs.
 //
 // All calls select dead letters with the same filter, so a retry or a purge acts on exactly the dead letters that a
 // list shows. A dead letter is identified by the sequence that its job had in the queue. It also has a position in the
@@ -10,6 +11,7 @@
 //     not retried in a loop.
 //   - A retry that continues from the Next and Until of an earlier response keeps the time filter of the first call.
 //   - A dead letter that could not be retried is kept, unless its error says that the outcome is unknown.
+//   - A rerun publishes one copy or none. Repeating it publishes another.
 //   - A summary keeps no dead letter in memory. It needs a few numbers for each group and each of its tenants, and the
 //     text of some groups.
 //

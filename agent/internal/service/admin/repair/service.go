@@ -22,13 +22,15 @@ const (
 	batchSize = 16
 )
 
-// Service acts on the dead letters of one queue. It is safe for concurrent use. Its methods block, and their errors are
+// Service acts on the dead letters and the done jobs of one queue. It is safe for concurrent use. Its methods block, and their errors are
 // of type *api.Error.
 type Service struct {
 	Broker *broker.Client
 	Queue  config.Queue // the queue's current definition
 	// Stored is called for each retried job before the operator gets the answer, so that the next pull finds the job.
 	Stored func(broker.Receipt)
+	// Publish stores the copy of a done job like an app's publish, within the same limits. It returns API errors.
+	Publish func(context.Context, broker.Publication) (broker.Receipt, error)
 	// AwaitBackups blocks while a backup needs the dead letters to stay, or until its context ends.
 	AwaitBackups func(context.Context)
 	// KeepSteps prepares a dead letter so that its retry continues its steps; see [broker.Client.KeepSteps].
