@@ -12,12 +12,14 @@ import (
 
 // appLoad describes a case that runs the queue from init, with workers that are separate processes.
 type appLoad struct {
-	workers     int  // spread evenly over the agents; each has Case.handlers handlers
-	divisor     int  // the case runs this fraction of Options.Messages; 0 means all of them
-	varied      bool // the handlers sleep for 5 to 15 ms
-	output      bool // every job has a small output
-	fullHistory bool // the history is full before the measurement
-	hold        hold
+	workers       int  // spread evenly over the agents; each has Case.handlers handlers
+	divisor       int  // the case runs this fraction of Options.Messages; 0 means all of them
+	varied        bool // the handlers sleep for 5 to 15 ms
+	output        bool // every job has a small output
+	fullHistory   bool // the history is full before the measurement
+	payload       int  // the bytes of each job; 0 means payloadSize
+	keepsPayloads bool // the history keeps them
+	hold          hold
 }
 
 const (
@@ -34,6 +36,8 @@ var AppCases = []Case{
 	variedCase("", "4 workers with 8 handlers each, at two agents; a job takes 5 to 15 ms", 10, appLoad{}),
 	variedCase("/output", "the same, and every job has a small output", 10, appLoad{output: true}),
 	variedCase("/full-history", "the same, with a history that is full", 10, appLoad{fullHistory: true}),
+	variedCase("/1KB", "the same, with payloads of 1 KB", 10, appLoad{payload: 1000}),
+	keepingPayloads(variedCase("/1KB", "", 10, appLoad{payload: 1000})),
 	variedCase("/limit", "the same, while a plan's in_flight holds back another tenant's job", 10, appLoad{hold: limitHold}),
 	variedCase("/lock", "the same, while a lock holds back another tenant's job", 10, appLoad{hold: lockHold}),
 	variedCase("/slow-start", "the same, while the slow start holds back a tenant whose jobs hang", 10, appLoad{hold: slowStartHold}),
@@ -42,6 +46,8 @@ var AppCases = []Case{
 	emptyCase(handlers, "", "one worker with 64 handlers that do nothing", appLoad{}),
 	emptyCase(handlers, "/output", "the same, and every job has a small output", appLoad{output: true}),
 	emptyCase(handlers, "/full-history", "the same, with a history that is full", appLoad{fullHistory: true}),
+	emptyCase(handlers, "/1KB", "the same, with payloads of 1 KB", appLoad{payload: 1000}),
+	keepingPayloads(emptyCase(handlers, "/1KB", "", appLoad{payload: 1000})),
 	{Name: appPrefix + "idle", Description: "the time from a publish to one of 64 idle handlers, at 100 jobs a second", measure: (*bench).measureIdleApp, tenants: 10, handlers: handlers, app: &appLoad{workers: 1}},
 }
 
@@ -53,6 +59,13 @@ func variedCase(variant, description string, tenants int, load appLoad) Case {
 func emptyCase(handlers int, variant, description string, load appLoad) Case {
 	load.workers = 1
 	return backlogCase(fmt.Sprint("empty=", handlers), variant, Case{Description: description, tenants: 10, handlers: handlers, app: &load})
+}
+
+// keepingPayloads turns c into its variant with history.max_payload, which is compared with c.
+func keepingPayloads(c Case) Case {
+	c.Name, c.compareWith, c.Description = c.Name+"/kept", c.Name, "the same, and the history keeps the payloads"
+	c.app.keepsPayloads = true
+	return c
 }
 
 // backlogCase names c, and compares it with the case of which it is a variant.
@@ -103,6 +116,9 @@ func (o *Options) initQueues(c Case) (string, error) {
 	}
 	if c.app.fullHistory {
 		history["max_jobs"] = o.historyJobs()
+	}
+	if c.app.keepsPayloads {
+		history["max_payload"] = c.app.payload
 	}
 	if c.app.hold.inFlight > 0 {
 		queue["plans"] = map[string]any{heldTenant: map[string]any{"in_flight": c.app.hold.inFlight}}

@@ -30,7 +30,7 @@ func (c Case) appJob(number int) client.Message {
 		sleep = shortestJob + time.Duration(rand.NewPCG(1, uint64(number)).Uint64()%uint64(longestJob-shortestJob))
 	}
 	data := fmt.Appendf(nil, "%d %d ", number, sleep.Microseconds())
-	data = append(data, bytes.Repeat([]byte("x"), payloadSize-len(data))...)
+	data = append(data, bytes.Repeat([]byte("x"), max(c.app.payload, payloadSize)-len(data))...)
 	return client.Message{Data: data, Key: fmt.Sprint("tenant-", number%c.tenants)}
 }
 

@@ -47,7 +47,7 @@ func TestAppCasesChangeInitsQueueOnlyAsTheirNamesSay(t *testing.T) {
 		if !q.FairShare.Storage || q.Steps == nil || q.History.MaxAge != 24*time.Hour || q.History.MaxJobs != initHistoryJobs || q.Storage.HistoryBytes == 0 {
 			t.Errorf("%s has the queue %+v", c.Name, q)
 		}
-		for part, has := range map[string]bool{"/replicas=3": q.Storage.Replicas == 3, "/limit": q.Plans[heldTenant].InFlight == 1} {
+		for part, has := range map[string]bool{"/replicas=3": q.Storage.Replicas == 3, "/limit": q.Plans[heldTenant].InFlight == 1, "/kept": q.KeptPayload() > 0} {
 			if has != strings.Contains(c.Name, part) {
 				t.Errorf("%s: %s is %t", c.Name, part, has)
 			}
