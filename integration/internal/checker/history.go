@@ -71,6 +71,8 @@ type publish struct {
 	handle     string
 	// mayMeetShare is set for an event that any of its subscribers can refuse, because the tenant is at its share there.
 	mayMeetShare bool
+	// rerunOf is the sequence of the job that this publish copies, or 0 if it is no rerun.
+	rerunOf uint64
 }
 
 // A pull is the record of a request for jobs, with the deliveries that it returned.
@@ -229,7 +231,8 @@ type history struct {
 	planReads   []*planRead
 	faults      []fault
 
-	scheduleCalls []*scheduleCall
+	scheduleCalls  []*scheduleCall
+	schedulePauses []*schedulePause
 }
 
 // drift returns the largest difference that the rules allow between the agents' clock and the checker's clock.

@@ -142,6 +142,7 @@ func (o *oracle) checkAnswers() {
 		case p.outcome != refused, p.code == api.CodeBroker, p.code == api.CodeOverloaded,
 			p.code == api.CodeQueueFull && (o.queue.isBounded() || p.mayMeetShare),
 			p.code == api.CodePayloadTooLarge && p.padding > o.queue.maxBytes,
+			p.rerunOf > 0 && (p.code == api.CodeNotRerunnable || p.code == api.CodeUnknownJob),
 			p.code == api.CodeBadRequest && ttl > 0 && ttl <= p.delay+p.to-p.from:
 			continue
 		}

@@ -131,7 +131,8 @@ func (o *oracle) hasPublished(ref scheduleRef, tick time.Time) bool {
 		}
 	}
 	return ref.name == plainSchedule && !o.queue.isBounded() && slices.ContainsFunc(calls, func(c *scheduleCall) bool {
-		return c.last.After(tick) && o.exists(ref, span{tick.Sub(o.began) - o.drift(), c.to}) && !o.mayBeOutage(span{since - o.drift(), c.to})
+		return c.last.After(tick) && o.exists(ref, span{tick.Sub(o.began) - o.drift(), c.to}) &&
+			!o.mayBeOutage(span{since - o.drift(), c.to}) && !o.mayBePaused(ref, span{since - o.drift(), c.to})
 	})
 }
 

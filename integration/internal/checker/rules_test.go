@@ -105,6 +105,16 @@ var ruleCases = []struct {
 		s.deliverTick(put, 1)
 		s.deliverTick(put, 2)
 	}},
+	{"a paused schedule ticks", promiseSchedulePause, func(s *historyBuilder, legal bool) {
+		put := s.schedule(http.MethodPut, plainSchedule)
+		s.schedulePauses = append(s.schedulePauses, &schedulePause{call: s.call(), scheduleRef: put.scheduleRef, resume: span{4 * tickInterval, 4 * tickInterval}})
+		s.deliverTick(put, either(legal, 5, 3))
+	}},
+	{"a dead job is run again", promiseRerun, func(s *historyBuilder, legal bool) {
+		original := s.publish(message{})
+		s.finish(original, either(legal, api.Ack, api.Reject))
+		s.publish(message{}).rerunOf = original.seq
+	}},
 	{"a schedule vanishes", promiseSchedule, func(s *historyBuilder, legal bool) {
 		s.schedule(http.MethodPut, plainSchedule)
 		s.schedule(http.MethodDelete, either(legal, plainSchedule, soloSchedule))

@@ -21,7 +21,9 @@ type session struct {
 	held       []*delivery // deliveries that no action has begun to settle, except to extend
 	paused     []selector
 	outputs    int
-	retried    bool // a dead letter might have been requeued
+	rerun      []uint64 // the jobs that an action has tried to run again
+	pausing    bool     // an action is pausing a schedule
+	retried    bool     // a dead letter might have been requeued
 	lastDue    moment
 	replacedAt map[string]time.Time // the time of the last replacement, by tenant and id
 	findings   []finding            // violations found during the run, and not by the rules
