@@ -36,8 +36,9 @@ type draft struct {
 	queue          *config.Queue
 	delay, at, ttl string
 	hasLockLimit   bool
-	headerCount    int // number of application headers; Headers also has the trace headers
-	headerBytes    int // total size of the application headers
+	lacksLevel     bool // the queue has no level for the scaled priority, so Level is the nearest one
+	headerCount    int  // number of application headers; Headers also has the trace headers
+	headerBytes    int  // total size of the application headers
 }
 
 func newDraft(q *config.Queue) *draft {
