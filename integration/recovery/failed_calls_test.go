@@ -7,6 +7,7 @@ import (
 	"maps"
 	"net/http"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -29,9 +30,9 @@ capsules: [{name: q, queues: [q], lease: 1h}]
 func TestEachNATSCallFailsOnce(t *testing.T) {
 	for name, scenario := range map[string]func(*faultyRound){
 		"steps": storeSteps, "retried steps": retryWithSteps, "sweep": sweepSteps, "signal": sendSignal, "late signal": sendLateSignal,
-		"schedule": tickSchedule, "erasure": eraseTenant,
+		"schedule": tickSchedule, "paused schedule": pauseSchedule, "erasure": eraseTenant,
 	} {
-		if !longtest.Enabled() && slices.Contains([]string{"sweep", "schedule", "erasure"}, name) {
+		if !longtest.Enabled() && slices.Contains([]string{"sweep", "schedule", "paused schedule", "erasure"}, name) {
 			continue
 		}
 		harness.RunVirtually(t, name, func(t *testing.T) {
@@ -257,6 +258,20 @@ const faultySchedule = "/v1/queues/q/schedules/report"
 
 func (r *faultyRound) setSchedule(every time.Duration) {
 	harness.WantText(r.T, r.repeat(r.HTTP, "PUT", faultySchedule, "x", api.HeaderKey, r.key, api.HeaderEvery, every.String()), "status 200")
+}
+
+// A pause ends with a resume, and with the deletion of its schedule.
+func pauseSchedule(r *faultyRound) {
+	r.setSchedule(8760 * time.Hour)
+	list := func() string { return r.repeat(r.HTTP, "GET", "/v1/queues/q/schedules?key="+r.key, "") }
+	r.withFault(func() {
+		for _, action := range []string{"pause", "resume", "pause"} {
+			harness.WantText(r.T, r.repeat(r.admin, "POST", faultySchedule+"/"+action+"?key="+r.key, ""), "status 200")
+			harness.Equal(r.T, "paused after a "+action, strings.Contains(list(), `"paused"`), action == "pause")
+		}
+		r.repeat(r.HTTP, "DELETE", faultySchedule+"?key="+r.key, "") // a repetition can get 404
+	})
+	harness.WantText(r.T, list(), `"schedules":[]`)
 }
 
 // A fault can outlast the interval, and then only the latest missed tick is published. But the schedule must go on, repeat

@@ -73,6 +73,7 @@ export const changeKind = (queue, { kind, running, paused = false }) => open(`Ki
   return `${queue.name}/kinds/${encodeURIComponent(kind)}`;
 }, visible(kind), paused)]);
 
+/** @type {(queue: string, key: string, schedule: { name: string, paused?: object }) => void} */
 export const changeSchedule = (queue, key, { name, paused }) => open(`Schedule ${visible(name)} of ${queue}`, { tenant: keyName(key) }, '', [
   [paused ? 'Resume' : 'Pause', async () => {
     if (name === '.' || name === '..') throw new Error('A browser cannot send this schedule’s name: use the command line.');

@@ -99,12 +99,10 @@ func (sc *Scheduler) endPauseOfDeleted(ctx context.Context, def *config.Queue, r
 	if slices.ContainsFunc(def.Schedules, func(c config.Schedule) bool { return c.Name == ref.Name && c.Key == ref.Key }) {
 		return nil
 	}
-	record, b := controls.SchedulePause(def.Name, ref.Key, ref.Name), sc.node.Client.Bucket()
-	if _, paused := b.Get(record); !paused {
-		// Another agent may have paused it a moment ago. A failed read must not fail the deletion of an ordinary schedule.
-		if stored, _ := b.Read(ctx, record); stored.Deleted {
-			return nil
-		}
+	record := controls.SchedulePause(def.Name, ref.Key, ref.Name)
+	// The deletion has written a tombstone to the bucket, so this agent's copy has every pause from before it.
+	if _, paused := sc.node.Client.Bucket().Get(record); !paused {
+		return nil
 	}
 	return apierror.Control(sc.node.Controls.Unset(ctx, record))
 }
