@@ -21,21 +21,23 @@ type schedulePause struct {
 	resume span // from the start of the first try to the end of the last; it ends at forever until then
 }
 
-// drawPauseSchedule generates an action that pauses a schedule for a few ticks, sets it again meanwhile, and resumes it. Only one
-// such action runs at a time, so that none ends the pause of another.
+// drawPauseSchedule generates an action that sets a schedule, pauses it for a few ticks, sets it again meanwhile, and resumes
+// it. Only one such action runs at a time, so that none ends the pause of another.
 func drawPauseSchedule(t *rapid.T, st *messageStyle) action {
-	agent, age, like := drawAgent(t), drawAge(t), st.drawMessage(t)
+	agent, ref := drawAgent(t), drawScheduleRef(t, st)
+	version := func() message {
+		like := st.drawMessage(t)
+		return message{name: like.name, key: ref.key, level: like.level, tick: true}
+	}
+	first, second := version(), version()
 	return func(s *session) {
-		refs, busy := s.schedules(), false
-		if len(refs) == 0 {
-			return
-		}
+		var busy bool
 		s.locked(func() { busy, s.pausing = s.pausing, true })
 		if busy {
 			return
 		}
 		defer s.locked(func() { s.pausing = false })
-		ref := refs[age%len(refs)]
+		s.setSchedule(agent, ref, first)
 		send := func(action string) *call {
 			c, _ := s.send(request{agent: agent, admin: true, method: http.MethodPost, path: s.path(fmt.Sprint("/schedules/", ref.name, "/", action, "?key=", ref.key))})
 			s.record(c, func(*history) {})
@@ -45,7 +47,7 @@ func drawPauseSchedule(t *rapid.T, st *messageStyle) action {
 		s.locked(func() { s.history.schedulePauses = append(s.history.schedulePauses, p) })
 		if c := send("pause"); c.outcome == confirmed {
 			s.locked(func() { p.call = c })
-			s.setSchedule(agent, ref, message{name: like.name, key: ref.key, level: like.level, tick: true})
+			s.setSchedule(agent, ref, second)
 			time.Sleep(pauseLag + 2*tickInterval)
 		}
 		s.locked(func() { p.resume.from = s.now() })
