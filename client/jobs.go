@@ -39,8 +39,9 @@ func (c *Client) Job(ctx context.Context, queue string, ref JobRef) (*api.Job, e
 	return c.lookUp(ctx, queue, ref, 0)
 }
 
-// JobWithPayload is like [Client.Job], but also returns the payload, content type and headers of an unfinished job or a
-// dead letter. The caller needs permission to pull from the queue.
+// JobWithPayload is like [Client.Job], but also returns the payload, content type and headers of an unfinished job, a
+// dead letter, or a done job if the queue sets history.max_payload. Otherwise the job's PayloadNote says why it has none.
+// The caller needs permission to pull from the queue.
 func (c *Client) JobWithPayload(ctx context.Context, queue string, ref JobRef) (*api.Job, error) {
 	return c.find(ctx, queue, ref, api.JobQuery{Payload: true})
 }
@@ -141,6 +142,11 @@ func encodeJobQuery(q api.JobQuery) string {
 	if q.WithoutPaused {
 		query.Set("without_paused", "true")
 	}
+	for name, at := range map[string]time.Time{"since": q.Since, "until": q.Until} {
+		if !at.IsZero() {
+			query.Set(name, at.UTC().Format(time.RFC3339Nano))
+		}
+	}
 	return query.Encode()
 }
 
@@ -153,6 +159,19 @@ func (c *Client) CancelJob(ctx context.Context, queue string, ref JobRef) (*api.
 	}
 	body := api.CancelRequest{Seq: ref.Seq, ID: ref.ID, Key: ref.Key}
 	return call[api.Cancelled](ctx, c, request{method: http.MethodPost, path: queuePath(queue) + "/jobs/cancel", json: body})
+}
+
+// Rerun publishes a copy of a done job, and returns the copy's sequence. It needs the admin socket, and the queue's
+// history.max_payload. An ID selects the newest ended job, and needs a Key if several tenants have that ID.
+//
+// Each call makes one copy, so look the id up before you repeat a call whose outcome is unknown. An *Error with
+// not_rerunnable says why the job cannot run again.
+func (c *Client) Rerun(ctx context.Context, queue string, ref JobRef) (*api.Rerun, error) {
+	if err := ref.check(); err != nil {
+		return nil, err
+	}
+	body := api.RerunRequest{Seq: ref.Seq, ID: ref.ID, Key: ref.Key}
+	return call[api.Rerun](ctx, c, request{method: http.MethodPost, path: queuePath(queue) + "/rerun", json: body})
 }
 
 // PurgeJobs removes all waiting jobs through the app socket. The queue must allow this with app_cancel: true. Delayed

@@ -565,6 +565,8 @@ paths:
         - {$ref: "#/components/parameters/OfKind"}
         - {name: retries, in: query, description: "only a framework's retries", schema: {type: boolean, default: false}}
         - {name: without_paused, in: query, description: "leave out the retrying jobs that have paused between their steps", schema: {type: boolean, default: false}}
+        - {name: since, in: query, description: "only jobs that ended at this time or later; a duration such as 2h counts back from now. Not with wait, or a state that has not ended", schema: {type: string, minLength: 1}}
+        - {name: until, in: query, description: "only jobs that ended at this time or earlier; otherwise like since", schema: {type: string, minLength: 1}}
         - {$ref: "#/components/parameters/ListMax"}
         - {$ref: "#/components/parameters/After"}
         - {$ref: "#/components/parameters/JobWait"}
@@ -740,6 +742,36 @@ paths:
         "404": {$ref: "#/components/responses/UnknownSchedule"}
         "413": {$ref: "#/components/responses/TooLarge"}
         "429": {$ref: "#/components/responses/QueueFull"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/OutcomeUnknown"}
+        default: {$ref: "#/components/responses/Other"}
+  /v1/queues/{queue}/schedules/{name}/pause:
+    parameters: [{$ref: "#/components/parameters/Queue"}, {$ref: "#/components/parameters/ScheduleName"}]
+    post:
+      operationId: pauseSchedule
+      tags: [schedules]
+      x-fairlead-sockets: [admin]
+      summary: "Keep a schedule from publishing, until it is resumed or deleted"
+      parameters: [{$ref: "#/components/parameters/ScheduleKey"}, {$ref: "#/components/parameters/PauseReason"}, {$ref: "#/components/parameters/From"}]
+      responses:
+        "200": {description: "stored; the queue's leader follows within a second", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/Paused"}}}}
+        "400": {$ref: "#/components/responses/BadRequest"}
+        "404": {$ref: "#/components/responses/UnknownSchedule"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/OutcomeUnknown"}
+        default: {$ref: "#/components/responses/Other"}
+  /v1/queues/{queue}/schedules/{name}/resume:
+    parameters: [{$ref: "#/components/parameters/Queue"}, {$ref: "#/components/parameters/ScheduleName"}]
+    post:
+      operationId: resumeSchedule
+      tags: [schedules]
+      x-fairlead-sockets: [admin]
+      summary: "End the pause of a schedule. It continues with its next tick"
+      parameters: [{$ref: "#/components/parameters/ScheduleKey"}]
+      responses:
+        "200": {description: "stored; the queue's leader follows within a second", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/Paused"}}}}
+        "400": {$ref: "#/components/responses/BadRequest"}
+        "404": {$ref: "#/components/responses/UnknownSchedule"}
         "503": {$ref: "#/components/responses/Unavailable"}
         "504": {$ref: "#/components/responses/OutcomeUnknown"}
         default: {$ref: "#/components/responses/Other"}
@@ -970,6 +1002,24 @@ paths:
         "400": {$ref: "#/components/responses/BadKey"}
         "404": {$ref: "#/components/responses/UnknownQueue"}
         "503": {$ref: "#/components/responses/Unavailable"}
+        default: {$ref: "#/components/responses/Other"}
+  /v1/queues/{queue}/rerun:
+    parameters: [{$ref: "#/components/parameters/Queue"}]
+    post:
+      operationId: rerun
+      tags: [control]
+      x-fairlead-sockets: [admin]
+      summary: "Publish one copy of a done job whose payload the history keeps"
+      requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/RerunRequest"}}}}
+      responses:
+        "201": {description: "the copy is stored", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/Rerun"}}}}
+        "400": {$ref: "#/components/responses/BadKey"}
+        "404": {$ref: "#/components/responses/UnknownJob"}
+        "409": {$ref: "#/components/responses/NotRerunnable"}
+        "413": {$ref: "#/components/responses/TooLarge"}
+        "429": {$ref: "#/components/responses/QueueFull"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/OutcomeUnknown"}
         default: {$ref: "#/components/responses/Other"}
   /v1/queues/{queue}/cancel:
     parameters: [{$ref: "#/components/parameters/Queue"}]
@@ -1265,7 +1315,7 @@ components:
     DeadPurgeMax: {name: max, in: query, description: "how many one call deletes at most. Default: all", schema: {type: integer, format: int64, minimum: 1, maximum: 1000}}
     After: {name: after, in: query, description: "the next of the previous page, with the same filters", schema: {type: string}}
     JobWait: {name: wait, in: query, description: "with a sequence or an id: answer when the job has ended, or after this long; at most 5m", schema: {$ref: "#/components/schemas/Duration", default: 0s}}
-    WithPayload: {name: payload, in: query, description: "add the content of each job that has not ended, or is a dead letter; for peers that may pull from the queue", schema: {type: boolean, default: false}}
+    WithPayload: {name: payload, in: query, description: "add the content of each job that has not ended, or is a dead letter. A lookup by sequence or id also adds it for a done job, with history.max_payload. For peers that may pull from the queue", schema: {type: boolean, default: false}}
     PurgeMax: {name: max, in: query, description: "how many one call removes at most. Default: all", schema: {type: integer, format: int64, minimum: 1, maximum: 2147483647}}
     PurgeUntil: {name: until, in: query, description: "remove up to this sequence, as an earlier answer has it. Default: the newest one", schema: {type: integer, format: int64, minimum: 1}}
     DrainWait: {name: wait, in: query, description: "answer after this long even if it is not over, at most 24h. Default: answer when it is over", schema: {$ref: "#/components/schemas/Duration"}}
@@ -1303,6 +1353,7 @@ components:
     NoSteps: {description: "the queue lacks the steps setting, or the delivery is over and its status is the code", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {allOf: [{$ref: "#/components/schemas/ErrorBody"}], properties: {error: {properties: {code: {enum: [needs_steps, already_settled, cancelled, expired, lease_lost, unavailable]}}}}}}}}
     StepTooLarge: {description: "the name or the value is too large, or the job would exceed 1,000 steps or steps.max_bytes: reject the job", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {allOf: [{$ref: "#/components/schemas/ErrorBody"}], properties: {error: {properties: {code: {enum: [payload_too_large]}}}}}}}}
     NotSignalled: {description: "the queue lacks the steps setting, the wait has timed out, the job is still delayed, or several jobs have the id", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {allOf: [{$ref: "#/components/schemas/ErrorBody"}], properties: {error: {properties: {code: {enum: [needs_steps, wait_timed_out, job_delayed, ambiguous_id]}}}}}}}}
+    NotRerunnable: {description: "the job cannot run again, or several tenants have the id", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {allOf: [{$ref: "#/components/schemas/ErrorBody"}], properties: {error: {properties: {code: {enum: [not_rerunnable, ambiguous_id]}}}}}}}}
     StepsFull: {description: "the stream of steps has reached storage.step_bytes: fail the attempt", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {allOf: [{$ref: "#/components/schemas/ErrorBody"}], properties: {error: {properties: {code: {enum: [queue_full]}}}}}}}}
     NeedsFairShare: {description: "the queue does not tell its tenants apart", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {allOf: [{$ref: "#/components/schemas/ErrorBody"}], properties: {error: {properties: {code: {enum: [needs_fair_share]}}}}}}}}
     TooLarge: {description: "beyond max_payload, 64 MiB, or the server's own limit; of settlements, 4 MiB", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {allOf: [{$ref: "#/components/schemas/ErrorBody"}], properties: {error: {properties: {code: {enum: [payload_too_large]}}}}}}}}
@@ -1327,7 +1378,7 @@ components:
       description: names an error for programs
       enum: [bad_request, priority_out_of_range, invalid_key, invalid_weight, invalid_header, forbidden, unknown_queue, unknown_capsule, unknown, unknown_handle, unknown_job, replaced,
         not_found, method_not_allowed, unknown_session, needs_fair_share, payload_too_large, queue_full, internal, broker_unavailable,
-        unknown_schedule, schedule_in_config, needs_steps, wait_timed_out, job_delayed, ambiguous_id,
+        unknown_schedule, schedule_in_config, needs_steps, wait_timed_out, job_delayed, ambiguous_id, not_rerunnable,
         overloaded, outcome_unknown, already_settled, cancelled, expired, lease_lost, unavailable]
     Status:
       description: "what became of a settlement. unavailable: not known to be done, ask again"
@@ -1879,11 +1930,13 @@ components:
         every: {type: string}
         kind: {type: string}
         dedup: {enum: [unfinished]}
-        next_at: {type: [string, "null"], format: date-time, description: null only if the stored schedule is damaged}
+        next_at: {type: [string, "null"], format: date-time, description: null only if the stored schedule is damaged or missing}
         last_at: {type: [string, "null"], format: date-time, description: the latest tick that has published a job}
         last_error: {type: string, description: "why the latest tick could not be published; empty again when one has been"}
         skipped_at: {type: string, format: date-time, description: "the latest tick, if dedup: unfinished skipped it"}
         blocked_by: {type: string, description: the id of the job that had not ended at skipped_at}
+        paused: {$ref: "#/components/schemas/Said"}
+        missing: {type: boolean, description: "only the pause is left, as when the schedule was removed from the configuration file"}
         options: {type: object, additionalProperties: {type: string}, description: "the headers of the stored publish, by their names in lower case. A user who may not pull from the queue gets no application or trace headers"}
         data: {type: string, description: "the payload, if it is UTF-8; only in the GET of one schedule"}
         data_base64: {type: string, contentEncoding: base64, description: the payload otherwise}
@@ -1907,6 +1960,7 @@ components:
       properties:
         name: {type: string, description: the schedule's}
         next: {type: string, format: date-time, description: when it publishes its next message}
+        paused: {type: boolean, description: it publishes nothing until it is resumed}
     LevelStat:
       type: object
       required: [runnable, priority, waiting, in_flight, delayed, oldest_age_seconds]
@@ -2067,6 +2121,7 @@ components:
         snooze_reason: {type: string, description: "why the app snoozed it, until it starts again; it need not survive a change of leader"}
         output: {description: "done: the JSON value of the ack"}
         output_dropped: {type: boolean, description: "the output was too large to keep, or its worker could not send it"}
+        payload_note: {type: string, description: "why a lookup by sequence or id with payload=true shows no payload"}
         content_type: {type: string, description: "this and the next three only with payload=true"}
         headers: {$ref: "#/components/schemas/Headers"}
         data: {type: string}
@@ -2131,6 +2186,7 @@ components:
         queue: {type: string}
         key: {type: string, description: absent for the whole queue}
         kind: {type: string, description: present if the call named a kind}
+        schedule: {type: string, description: present if the call named a schedule}
         paused: {type: boolean}
         unsnoozed: {type: boolean, description: the resume has ended a snooze}
         note: {type: string, description: why the resume could not look for a snooze}
@@ -2217,6 +2273,7 @@ components:
         running: {type: integer, format: int64, description: "taken from apps, which are told"}
         dead: {type: integer, format: int64}
         gone_by: {type: string, format: date-time, description: "when the tenant's last payload, output and error will have left NATS"}
+        payloads_remain: {type: boolean, description: "the history keeps payloads. The tenant's are hidden, but their bytes stay until gone_by, and in backups"}
         schedules: {type: integer, format: int64, description: "those that were set through the API"}
         steps: {type: integer, format: int64, description: "the stored steps of its jobs and dead letters"}
         not_overwritten: {type: boolean, description: "some jobs were deleted without overwriting them, so their bytes can stay in the files of NATS"}
@@ -2255,6 +2312,19 @@ components:
         id: {type: string, minLength: 1}
         key: {type: string, description: "all jobs of this tenant; with id: only this tenant's"}
         all: {type: boolean}
+    RerunRequest:
+      type: object
+      properties:
+        seq: {type: integer, format: int64}
+        id: {type: string, description: "instead of seq: the newest ended job with this id"}
+        key: {type: string, description: "the tenant of id; needed if several tenants have that id"}
+    Rerun:
+      type: object
+      required: [queue, of, seq]
+      properties:
+        queue: {type: string}
+        of: {type: integer, format: int64, description: the done job}
+        seq: {type: integer, format: int64, description: its copy}
     Woken:
       type: object
       required: [woken]
@@ -2296,6 +2366,18 @@ components:
         paused_keys: {type: array, items: {$ref: "#/components/schemas/PausedKey"}}
         weights: {type: array, items: {$ref: "#/components/schemas/SetWeight"}}
         paused_kinds: {type: array, items: {$ref: "#/components/schemas/PausedKind"}}
+        paused_schedules: {type: array, items: {$ref: "#/components/schemas/PausedSchedule"}}
+    PausedSchedule:
+      type: object
+      required: [name, key, from]
+      properties:
+        name: {type: string}
+        key: {type: string}
+        from: {enum: [api, config], description: where the schedule was defined when it was paused}
+        agent: {type: string}
+        at: {type: string, format: date-time}
+        by: {type: string, description: the user who set it}
+        reason: {type: string}
     PausedKind:
       type: object
       required: [kind]

@@ -120,8 +120,11 @@ type Job struct {
 	Output        json.RawMessage `json:"output,omitempty"`
 	OutputDropped bool            `json:"output_dropped,omitempty"`
 
-	// The remaining fields are as in [Content]. A lookup with payload=true sets them if the job has not ended or is a
-	// dead letter.
+	// PayloadNote says why a lookup by sequence or id with payload=true shows no payload.
+	PayloadNote string `json:"payload_note,omitempty"`
+
+	// The remaining fields are as in [Content]. A request with payload=true sets them if the job has not ended or is a
+	// dead letter. A lookup by sequence or id also sets them for a done job whose payload the history keeps.
 	ContentType string            `json:"content_type,omitempty"`
 	Headers     map[string]string `json:"headers,omitzero"`
 	Data        *string           `json:"data,omitempty"`
@@ -175,6 +178,9 @@ type JobQuery struct {
 	Retries bool          // only a framework's retries; see [Job.Retry]
 	// WithoutPaused leaves out the jobs that are [JobPaused].
 	WithoutPaused bool
+	// Since and Until select the jobs that have ended in that period, including both times. Zero means no bound. State
+	// must then be empty or one that ends a job. Agents before 1.3.0 refuse them.
+	Since, Until time.Time
 }
 
 // JobWait is a request to wait for a job to end. It is one line of the body of POST /v1/queues/{queue}/jobs/wait. It

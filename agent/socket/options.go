@@ -28,10 +28,16 @@ type Options struct {
 	Payloads Payloads
 	Tenants  Tenants
 	Book     *delivery.Book
+	// EndedContent returns the payload that the history keeps of an ended job, or nil and the reason. It may be nil.
+	EndedContent func(ctx context.Context, def *config.Queue, job *api.Job) (c *api.Content, why string, err error)
+	// Rerun publishes one copy of a done job. If it is nil, that call is refused.
+	Rerun func(ctx context.Context, queue string, r api.RerunRequest) (*api.Rerun, error)
 	// Schedules performs the API calls that manage schedules.
 	Schedules Schedules
 	// RunSchedule publishes one job of a tenant's schedule now. If it is nil, that call is refused.
 	RunSchedule func(ctx context.Context, def *config.Queue, key, name string) (*api.Published, error)
+	// SchedulePauses pauses and resumes schedules. If it is nil, those calls are refused.
+	SchedulePauses schedulePauses
 	// Events stores emitted events for the subscribed queues.
 	Events Events
 	// DeadLetters summarises dead letters and purges them by filter. If it is nil, those calls are refused.

@@ -16,6 +16,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/internal/parse"
+	"github.com/fairlead/fairlead/internal/period"
 )
 
 const defaultPage = 100
@@ -34,6 +35,7 @@ type history struct {
 	dropped  bool // the worker could not send the output
 
 	deadReason string
+	endedAt    time.Time
 
 	paused      api.PauseReason // why the job has paused, until it starts again
 	pausedUntil time.Time
@@ -147,7 +149,7 @@ func (m *Message) apply(s api.Settlement) api.Status {
 
 func (m *Message) end(outcome api.JobState) {
 	m.finished = true
-	m.outcome = outcome
+	m.outcome, m.endedAt = outcome, time.Now()
 }
 
 // withdrawLocked ends a cancelled or purged job, and frees its id for reuse.
@@ -157,7 +159,7 @@ func (q *queue) withdrawLocked(m *Message, outcome api.JobState) {
 }
 
 // snapshot returns the jobs that ended while they were delayed, the queue's jobs in sequence order, and then the delayed
-// jobs. If payloads is true, unfinished jobs and dead letters include their content.
+// jobs. If payloads is true, the jobs include their content if an agent would still have it.
 func (q *queue) snapshot(payloads bool) []api.Job {
 	q.agent.mu.Lock()
 	defer q.agent.mu.Unlock()
@@ -176,7 +178,7 @@ func (q *queue) snapshot(payloads bool) []api.Job {
 		m.showSteps(&j, payloads)
 		switch {
 		case m.finished:
-			j.State = m.outcome
+			j.State, j.EndedAt = m.outcome, m.endedAt
 			j.Reason = m.deadReason
 		case m.taken:
 			j.State = api.JobRunning
@@ -189,6 +191,10 @@ func (q *queue) snapshot(payloads bool) []api.Job {
 		}
 		if payloads && (!m.finished || m.outcome == api.JobDead) {
 			j.SetContent(encodeContent(m.Content))
+		} else if payloads {
+			if j.PayloadNote = q.agent.whyNoPayload(m); j.PayloadNote == "" {
+				j.SetContent(encodeContent(m.Content))
+			}
 		}
 		all = append(all, j)
 	}
@@ -201,6 +207,19 @@ func (q *queue) snapshot(payloads bool) []api.Job {
 		all = append(all, j)
 	}
 	return all
+}
+
+// whyNoPayload says why the history lacks the payload of an ended job. It returns "" if the payload is kept.
+func (a *Agent) whyNoPayload(m *Message) string {
+	switch {
+	case m.outcome != api.JobDone:
+		return fmt.Sprintf("the job has ended as %s, and the history keeps only the payloads of done jobs", m.outcome)
+	case a.KeptPayload == 0:
+		return "the payloads of done jobs are not kept: to keep them, set KeptPayload on the fake agent"
+	case len(m.DataBase64) > a.KeptPayload:
+		return fmt.Sprintf("the payload had %d bytes, which was more than history.max_payload", len(m.DataBase64))
+	}
+	return ""
 }
 
 // encodeContent returns a copy of c for a JSON response, with the payload as text or as base64.
@@ -243,16 +262,23 @@ func (q *queue) jobs(_ http.ResponseWriter, r *http.Request, _ []string) (any, *
 	if err != nil || from < 0 {
 		return nil, badRequest(errors.New(`the after parameter is not a cursor of this list: pass the "next" value from the previous page`))
 	}
+	asked := api.JobQuery{State: state}
+	if err := period.Read(&asked, query, time.Now()); err != nil {
+		return nil, badRequest(err)
+	}
 	found := q.find(r, func(j api.Job) bool {
 		return matchesFilter(query, "id", j.ID) && matchesFilter(query, "key", j.Key) && state.Selects(&j) &&
 			matchesFilter(query, "kind", j.Kind) && (j.Retry || query.Get("retries") != "true") &&
-			(j.ShownState() != api.JobPaused || query.Get("without_paused") != "true")
+			(j.ShownState() != api.JobPaused || query.Get("without_paused") != "true") && period.Selects(asked.Since, asked.Until, &j)
 	})
 	if query.Has("id") {
 		slices.Reverse(found)
 	} else {
 		for i := range found {
 			found[i].Steps, found[i].StepsCost, found[i].WaitingFor = nil, 0, nil // lists omit them
+			if found[i].PayloadNote = ""; found[i].State == api.JobDone {
+				found[i].SetContent(&api.Content{})
+			}
 		}
 	}
 	size, _ := strconv.Atoi(query.Get("max"))

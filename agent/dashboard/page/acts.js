@@ -73,6 +73,17 @@ export const changeKind = (queue, { kind, running, paused = false }) => open(`Ki
   return `${queue.name}/kinds/${encodeURIComponent(kind)}`;
 }, visible(kind), paused)]);
 
+/** @type {(queue: string, key: string, schedule: { name: string, paused?: object }) => void} */
+export const changeSchedule = (queue, key, { name, paused }) => open(`Schedule ${visible(name)} of ${queue}`, { tenant: keyName(key) }, '', [
+  [paused ? 'Resume' : 'Pause', async () => {
+    if (name === '.' || name === '..') throw new Error('A browser cannot send this schedule’s name: use the command line.');
+    const reason = document.getElementById('reason')?.value.trim();
+    const query = new URLSearchParams({ key, ...(reason && { reason }) });
+    await call('POST', `${queue}/schedules/${encodeURIComponent(name)}/${paused ? 'resume' : 'pause'}?${query}`);
+    return `${visible(name)} ${paused ? 'is not paused any more. It continues with its next tick' : 'is paused. It publishes nothing until you resume it'}.`;
+  }],
+]);
+
 const assignPlan = (queue, tenant, name) => ['Assign a plan…', async () => {
   const plan = prompt(`Plan of ${name}: ${tenant.plans.join(', ')}. Leave it empty to remove the assignment.`, tenant.plan ?? '');
   if (plan === null) return '';
@@ -90,7 +101,8 @@ const erase = (queue, tenant, name) => ['Erase…', async () => {
   if (!confirm(`Erase ${name} from ${queue.name}, with its jobs, dead letters, history and settings? This cannot be undone.`)) return '';
   const done = await call('POST', `${keyPath(queue.name, tenant.key)}/erase`);
   const removed = `${plural(done.waiting + done.running, 'job')} and ${plural(done.dead, 'dead letter')}`;
-  return `${name} is erased, with ${removed}. Its data will be gone from NATS by ${new Date(done.gone_by).toLocaleString()}.`;
+  const kept = done.payloads_remain ? ' The payloads of its done jobs are hidden now, but their bytes stay until then, and in backups.' : '';
+  return `${name} is erased, with ${removed}. Its data will be gone from NATS by ${new Date(done.gone_by).toLocaleString()}.${kept}`;
 }];
 
 export const changeTenant = (queue, tenant) => {
@@ -136,7 +148,7 @@ const textOf = (letter) => {
   return letter.data.length > MOST_SHOWN ? `${shown}\n… (${plural(letter.size, 'byte')} in all)` : shown;
 };
 
-// openPayload shows the payload and the headers of an unfinished job.
+// openPayload shows the payload and the headers of a job.
 export const openPayload = (name, job) => {
   const headers = Object.fromEntries(Object.entries(job.headers ?? {}).map(([header, value]) => [`header ${header}`, value]));
   const data = job.data ?? job.data_base64 ?? '';

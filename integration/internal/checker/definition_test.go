@@ -34,7 +34,6 @@ var notDrawn = map[string]string{
 	"dead_letters.max_per_key":     "the rules find dead jobs through their letters",
 	"dead_letters.retry_priority":  "the rules require that a job keeps its level",
 	"dead_letters.evicted":         "the rules require that a job ends in one way",
-	"history.max_age":              "it is drawn in the short form, history: 24h",
 	"history.max_jobs":             "the rules require that a history has every job",
 	"history.max_output":           "the rules require that a history has every output",
 	"steps.max_bytes":              "it only refuses a step",
