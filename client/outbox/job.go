@@ -82,7 +82,7 @@ func (r *row) size() int {
 // writeLine appends the row's line of a batch to lines. Its options override the values from its other columns.
 func (r *row) writeLine(lines *bytes.Buffer) error {
 	if r.oversized {
-		return &api.Error{Code: api.CodePayloadTooLarge, Message: "as text, the row is too large for any job: delete it, and write numbers with large exponents as strings"}
+		return &api.Error{Code: api.CodePayloadTooLarge, Message: "as text, the row is too large for any job: delete it, and make the payload smaller, or write its numbers with large exponents as strings"}
 	}
 	var options map[string]json.RawMessage
 	if json.Unmarshal(r.options, &options) != nil {
