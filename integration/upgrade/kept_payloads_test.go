@@ -42,3 +42,22 @@ func TestARollbackShowsNoKeptPayload(t *testing.T) {
 		return string(job.Payload()) == "secret"
 	})
 }
+
+func TestAnOlderAgentIgnoresNoPeriodAndNoRerun(t *testing.T) {
+	harness.Slow(t)
+	harness.Parallel(t)
+	server := harness.StartNATS(t)
+	old := harness.StartAgent(t, harness.Settings{ID: "old", NATS: server.URL, Binary: harness.ReleasedAgent(t, harness.WithOutbox), YAML: "queues: [{name: q, history: 24h}]\n"})
+	old.Publish("q", "input")
+	seq := old.RunNext(api.Settlement{Result: api.Ack}).Seq
+	current := harness.StartAgent(t, harness.Settings{ID: "new", NATS: server.URL, Binary: harness.Fairlead, YAML: "coordination: {lead: false}\nqueues: [{name: q, history: 24h}]\n"})
+
+	old.WantJobCallError("GET", "/v1/queues/q/jobs?since=1h", "", api.CodeBadRequest, "since")
+	for query, want := range map[string]int{"since=1h": 1, "until=1h": 0} { // the older leader sends every job
+		var list api.JobList
+		current.Get("/v1/queues/q/jobs?"+query, &list)
+		harness.Equal(t, "jobs with "+query, len(list.Jobs), want)
+	}
+	refusal := current.AdminCall("POST", "/v1/queues/q/rerun", fmt.Sprintf(`{"seq":%d}`, seq), new(api.Rerun))
+	harness.WantText(t, refusal.Error(), "history.max_payload")
+}
