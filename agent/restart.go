@@ -10,7 +10,7 @@ import (
 )
 
 // This file decides what a stop does with running jobs. The rule is that a job whose worker goes on runs once, and that a
-// job that the stop cuts off uses no attempt. docs/manage.md has the same decisions as a table.
+// job that the stop cuts off uses no attempt. docs/agent-reference.md has the same decisions as a table.
 
 // StopCause says why an agent stops.
 type StopCause int
