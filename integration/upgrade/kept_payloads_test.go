@@ -43,7 +43,7 @@ func TestARollbackShowsNoKeptPayload(t *testing.T) {
 	})
 }
 
-func TestAnOlderAgentIgnoresNoPeriodAndNoRerun(t *testing.T) {
+func TestAnOlderAgentIgnoresNoRequestOfASupportDesk(t *testing.T) {
 	harness.Slow(t)
 	harness.Parallel(t)
 	server := harness.StartNATS(t)
@@ -53,6 +53,7 @@ func TestAnOlderAgentIgnoresNoPeriodAndNoRerun(t *testing.T) {
 	current := harness.StartAgent(t, harness.Settings{ID: "new", NATS: server.URL, Binary: harness.Fairlead, YAML: "coordination: {lead: false}\nqueues: [{name: q, history: 24h}]\n"})
 
 	old.WantJobCallError("GET", "/v1/queues/q/jobs?since=1h", "", api.CodeBadRequest, "since")
+	harness.WantText(t, old.MustRun("job", "q", fmt.Sprint(seq), "--payload"), "no payload", "before 1.3.0")
 	for query, want := range map[string]int{"since=1h": 1, "until=1h": 0} { // the older leader sends every job
 		var list api.JobList
 		current.Get("/v1/queues/q/jobs?"+query, &list)

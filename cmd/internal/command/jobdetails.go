@@ -109,9 +109,12 @@ func printJob(w io.Writer, j *api.Job) {
 	for _, name := range slices.Sorted(maps.Keys(j.Headers)) {
 		line("header", name+": "+j.Headers[name])
 	}
-	if j.Data != nil {
+	switch {
+	case j.Data != nil && *j.Data == "" && j.State == api.JobDone:
+		line("no payload", "the job was published with an empty one")
+	case j.Data != nil:
 		line("payload", *j.Data)
-	} else if len(j.DataBase64) > 0 {
+	case len(j.DataBase64) > 0:
 		line("payload", "not text: use -o json to print it as base64")
 	}
 	line("no payload", j.PayloadNote)

@@ -59,6 +59,9 @@ so it prints a list: {"jobs": […]}.`,
 		if err != nil {
 			return err
 		}
+		if *payload {
+			explainMissingPayloads(list.Jobs)
+		}
 		if ref.ID == "" {
 			return printResult(a, output, &list.Jobs[0], printJob)
 		}
@@ -108,6 +111,16 @@ func (l jobLookup) find(ctx context.Context, c *client.Client, queue string, ref
 		return job, nil
 	}
 	return full, err
+}
+
+// explainMissingPayloads gives a reason to each ended job that has neither a payload nor a reason. Only an older agent
+// returns such a job.
+func explainMissingPayloads(jobs []api.Job) {
+	for i := range jobs {
+		if j := &jobs[i]; j.State.Ended() && j.Data == nil && len(j.DataBase64) == 0 && j.PayloadNote == "" {
+			j.PayloadNote = "the agent runs a version before 1.3.0, which shows only the payloads of unfinished jobs and dead letters"
+		}
+	}
 }
 
 // findJobs returns the jobs that ref selects, or an error if there are none. An id can match several jobs.

@@ -22,3 +22,11 @@ func TestTheRunTimeFollowsTheOtherColumns(t *testing.T) {
 		}
 	}
 }
+
+func TestADoneJobSaysThatItsPayloadIsEmpty(t *testing.T) {
+	var out strings.Builder
+	printJob(&out, &api.Job{Seq: 7, State: api.JobDone, Data: new("")})
+	if !strings.Contains(out.String(), "published with an empty one") {
+		t.Errorf("the job is shown as %q", out.String())
+	}
+}
