@@ -35,7 +35,7 @@ func heartbeatRound(t *testing.T, agents int) time.Duration {
 			state.Out[seq] = journal.Running{Line: "p0.a", Delivery: journal.Delivery{Boot: b.Boot, Take: 1}, Attempt: 1}
 			b.Held = append(b.Held, queue.Holding{Seq: seq, Take: 1})
 		}
-		beats = append(beats, &Request{Boot: b.Boot, Beat: b, Peer: Peer{Features: journal.KnownFeatures()}})
+		beats = append(beats, &Request{Boot: b.Boot, Beat: b, Peer: Peer{Features: ownAbilities}})
 	}
 	l, least, answers := leaderOf(w, state), time.Hour, 0
 	for range 5 {
