@@ -110,10 +110,8 @@ func (o *Options) initQueues(c Case) (string, error) {
 		return "", errors.New("bench: init's file: its queue must have a storage section")
 	}
 	storage["replicas"] = c.replicas
-	history, ok := queue["history"].(map[string]any)
-	if !ok {
-		return "", errors.New("bench: init's file: its queue must have a history section")
-	}
+	history := map[string]any{"max_age": queue["history"]}
+	queue["history"] = history
 	if c.app.fullHistory {
 		history["max_jobs"] = o.historyJobs()
 	}

@@ -12,9 +12,9 @@ queues:
     # Once a second tenant has had a job, a tenant whose jobs hang also leaves slots free.
     fair_share: {by: time, spare_slots: true, slow_start: true, storage: true}
     priority_levels: [high, medium, low]   # a job without a priority is medium
-    history:                         # keep ended jobs and their results, for lookups
-      max_age: 24h
-      # max_payload: 2KiB            # also keep the payloads of done jobs up to this size, to read and rerun them
+    history: 24h                     # keep ended jobs and their results, for lookups
+    # To read and rerun done jobs, keep their payloads too. Replace the line above with this one:
+    # history: {max_age: 24h, max_payload: 2KiB}
     retry: {max_attempts: 12, backoff: [5s, 15s, 1m, 5m, 15m, 30m, 1h, 2h, 4h, 8h]}   # retries last about a day
     unknown_kind_grace: 15m          # a new kind of job waits for the deploy that brings its handler
     steps: true                      # let jobs store steps, and resume where they stopped
