@@ -97,6 +97,7 @@ queues:
   - {name: ledger, single_active_consumer: true}
   - {name: planned, fair_share: true, limits: {max_delayed_per_key: 1}, plans: {free: {in_flight: 1, rate: 5/m, cost_rate: 100/h}}}
   - {name: stepped, fair_share: true, steps: {max_bytes: 16, give_way: 1s}, limits: {cost_rate: 100/s, cost_burst: 10}}
+  - {name: kept, history: {max_payload: 1KiB}}
 capsules:
   - {name: primary, queues: [orders, small, ledger], concurrency: 100}
 `
@@ -112,6 +113,7 @@ func TestOpenAPIDescribesARealAgent(t *testing.T) {
 	c.session(a)
 	c.reading()
 	c.findingJobs(a)
+	c.rerunning(a)
 	c.scheduling()
 	c.controlling()
 	c.tenants()
@@ -146,6 +148,17 @@ func (c *caller) findingJobs(a *harness.Agent) {
 	c.call(200, "GET", "/v1/queues/orders/jobs?id=found", "")
 	c.call(404, "GET", fmt.Sprintf("/v1/queues/orders/jobs/%d", seq), "")
 	c.call(400, "GET", "/v1/queues/orders/jobs?after=x", "")
+}
+
+func (c *caller) rerunning(a *harness.Agent) {
+	const q = "/v1/queues/kept"
+	seq := a.Publish("kept", "input").Seq
+	c.call(409, "POST", q+"/rerun", fmt.Sprintf(`{"seq":%d}`, seq))
+	a.App("kept").Take(1, 1)
+	c.call(200, "GET", fmt.Sprintf(q+"/jobs/%d?payload=true", seq), "")
+	c.call(200, "GET", q+"/jobs?since=1h", "")
+	c.call(201, "POST", q+"/rerun", fmt.Sprintf(`{"seq":%d}`, seq))
+	c.call(400, "POST", q+"/rerun", "{}")
 }
 
 func (c *caller) publishing() {
@@ -379,6 +392,10 @@ func (c *caller) scheduling() {
 	c.call(200, "GET", path+"/weekly?key=acme", "")
 	c.call(201, "POST", path+"/weekly/run?key=acme", "")
 	c.call(404, "POST", path+"/weekly/run", "")
+	c.call(200, "POST", path+"/weekly/pause?key=acme&reason=wrong", "")
+	c.call(404, "POST", path+"/weekly/pause", "")
+	c.call(200, "GET", path+"/weekly?key=acme", "")
+	c.call(200, "POST", path+"/weekly/resume?key=acme", "")
 	c.call(200, "GET", path+"?max=1", "")
 	c.call(400, "GET", path+"?after=x", "")
 	c.call(204, "DELETE", path+"/weekly?key=acme", "")

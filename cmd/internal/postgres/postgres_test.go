@@ -15,6 +15,7 @@ import (
 
 	"github.com/fairlead/fairlead/config"
 	"github.com/fairlead/fairlead/internal/expect"
+	"github.com/fairlead/fairlead/internal/testbinary"
 )
 
 // The tests in client/outbox/dbtest run this package on a real database.
@@ -121,6 +122,9 @@ func TestAFailedConnectionNamesOnlyItsCause(t *testing.T) {
 // A program that imports any package of the module must link no driver. Only the commands may.
 func TestOnlyTheCommandsLinkADriver(t *testing.T) {
 	const module = "github.com/fairlead/fairlead/"
+	if err := testbinary.DependOnModule(); err != nil {
+		t.Fatal(err)
+	}
 	out, err := exec.CommandContext(t.Context(), "go", "list", "-f", `{{.Name}} {{.ImportPath}} {{join .Deps " "}}`, module+"...").Output()
 	if err != nil {
 		t.Fatal(err)
