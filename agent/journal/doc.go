@@ -35,6 +35,8 @@
 //
 //	{"v":1,"term":…,"by":"k3xw","n":7,"ops":[{"acked":[17,18]},{"out":[19],"lines":["p0.acme"],"to":"k3xw","take":12}]}
 //
+// In a queue with a history, acks without an output also have "bare":true.
+//
 // Each record also names the [Stream] that it describes, and the [Features] that its leader uses. It can carry
 // the hint [Sharing]. Fields named Line hold a message's subject without the queue's prefix. An incarnation is one run of
 // an agent's process, and fields named Boot hold its id.

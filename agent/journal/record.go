@@ -134,7 +134,7 @@ func (op *Op) canGroupWith(o *Op) bool {
 	case op.Kind == Out:
 		return op.Delivery == o.Delivery && op.Fence == o.Fence && op.Origin == o.Origin && op.Terms == o.Terms
 	case op.Kind == Done:
-		return op.Why == o.Why && (op.Why == Acked || op.Line == o.Line)
+		return op.Why == o.Why && op.Bare == o.Bare && (op.Why == Acked || op.Line == o.Line)
 	}
 	return false
 }
@@ -160,6 +160,9 @@ func appendGroup(b []byte, ops []Op) []byte {
 	case Done:
 		if op.Why == Acked {
 			b = appendSeqs(append(b, `{"acked":[`...), ops)
+			if op.Bare {
+				b = append(b, `,"bare":true`...)
+			}
 			break
 		}
 		b = appendSeqs(append(b, `{"done":[`...), ops)
@@ -315,6 +318,7 @@ type group struct {
 	For      string     `json:"for"`
 	ForTake  uint64     `json:"for_take"`
 	Acked    []uint64   `json:"acked"`
+	Bare     bool       `json:"bare"`
 	Done     []uint64   `json:"done"`
 	Why      string     `json:"why"`
 	Line     string     `json:"line"`
@@ -439,7 +443,7 @@ func (g *group) appendTo(list []Op) []Op {
 		}
 	case g.Acked != nil:
 		for _, seq := range g.Acked {
-			list = append(list, Op{Kind: Done, Seq: seq, Why: Acked})
+			list = append(list, Op{Kind: Done, Seq: seq, Why: Acked, Bare: g.Bare})
 		}
 	case g.Done != nil:
 		for _, seq := range g.Done {

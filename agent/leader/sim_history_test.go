@@ -41,7 +41,8 @@ type simHistoryWaiter struct {
 
 func (a *simAgent) track(term Term) Tracker {
 	t := &simTracker{noopTracker: noopTracker{term.Queue}, a: a, term: term}
-	for _, seq := range term.LastAcks.Seqs {
+	for _, ack := range term.LastAcks.Ops {
+		seq := ack.Seq
 		if term.Queue.State().Remains.Has(seq) {
 			t.record(&api.Job{Seq: seq, State: api.JobDone})
 		}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/internal/core/delayed"
+	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
@@ -81,8 +82,8 @@ type Term struct {
 
 // LastAcks lists the jobs that the last record of the earlier leaders has acked. The history may lack their ends.
 type LastAcks struct {
-	Seqs []uint64
-	At   time.Time // when that record was stored, by the server's clock
+	Ops []journal.Op
+	At  time.Time // when that record was stored, by the server's clock
 }
 
 // isRestorable implements [Term.Restorable]. In a full store, the messages of acked jobs are deleted without a record.

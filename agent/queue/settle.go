@@ -171,7 +171,8 @@ func (q *Queue) endDelivery(r *journal.Running, how Settlement) Status {
 	}
 	q.usage.settle(q.at, j, key, &how, paid.settled()+q.endStepCharges(j, r.Token(), &how))
 	if how.Result == Ack {
-		q.decide(journal.Op{Kind: journal.Done, Seq: j.Seq, Line: r.Line, Why: journal.Acked})
+		bare := q.def.History != nil && how.Output == "" && !how.OutputDropped
+		q.decide(journal.Op{Kind: journal.Done, Seq: j.Seq, Line: r.Line, Why: journal.Acked, Bare: bare})
 		q.refreshAfterRelease(s)
 	} else {
 		op := q.buildBackOp(r, how, excused)

@@ -71,6 +71,18 @@ func TestAnAckHasItsEntryWhicheverWriteALeadersDeathCutsOff(t *testing.T) {
 	}
 }
 
+func TestARepeatedAckAddsNoOutputToARestoredEnd(t *testing.T) {
+	harness.Virtually(t, func(t *testing.T) {
+		c := startCutOffAck(t, "fl.history.q")
+		c.awaitAnswer()
+		for range 2 {
+			harness.Equal(t, "the second ack", c.Member.SettleOne(c.job, api.Settlement{Result: api.Ack, Output: "1"}), api.StatusAlreadySettled)
+			harness.Equal(t, "the output", string(c.Member.JobBySeq(c.job.Seq).Output), "")
+			c.Crash()
+		}
+	})
+}
+
 func TestAChangeOfLeaderRepeatsNoEntry(t *testing.T) {
 	harness.Virtually(t, func(t *testing.T) {
 		q := harness.StartTracked(t, restoredQueue)

@@ -40,8 +40,10 @@ type Entry struct {
 	// Rank is the sort position of a job that ended while it was delayed, and so has no sequence. It is the queue's
 	// newest sequence at the time when the job ended.
 	Rank uint64 `json:"-"`
-	// Restored is true for an end that a new leader has taken from the journal. Its batch has [RestoredTerm].
+	// Restored is true for an end that a new leader has taken from the journal. Its batch has [RestoredTerm], or
+	// [RestoredBareTerm] if Bare is true.
 	Restored bool `json:"-"`
+	Bare     bool `json:"-"` // the journal says that the restored ack had no output
 	// Input is nil unless the job is done and its queue keeps payloads.
 	Input *Input `json:"kept_input,omitempty"`
 	// NeedsInput is true until the input has been read from the job's message.
@@ -52,6 +54,11 @@ type Entry struct {
 // has no other entry that shows the job as done. Versions before 1.3.0 take the batch for that of a deposed leader, and
 // ignore the ends that they already have.
 const RestoredTerm = -1
+
+// RestoredBareTerm is like [RestoredTerm], but for acks that had no output. A repeated ack cannot add one to such an end.
+const RestoredBareTerm = -2
+
+func isRestored(term int64) bool { return term == RestoredTerm || term == RestoredBareTerm }
 
 // Size estimates the entry's bytes in memory.
 func (e *Entry) Size() int {

@@ -48,12 +48,14 @@ type Catalog struct {
 type endIdentity struct {
 	owner jobindex.ID // a hash of the tenant and the id; 0 if the entry has neither
 	state uint8
-	// restored is true for an entry of a batch with [RestoredTerm].
+	// restored is true for an entry of a batch with [RestoredTerm] or [RestoredBareTerm].
 	restored bool
+	// mayLackOutput is true only with the first of these.
+	mayLackOutput bool
 }
 
 func identityOf(s Summary, term int64) endIdentity {
-	e := endIdentity{state: uint8(codeOf(s.End)), restored: term == RestoredTerm}
+	e := endIdentity{state: uint8(codeOf(s.End)), restored: isRestored(term), mayLackOutput: term == RestoredTerm}
 	if s.Key != "" || s.ID != "" {
 		e.owner = jobindex.IDOf(s.Key + "\x00" + s.ID)
 	}
@@ -101,7 +103,7 @@ func (c *Catalog) newestEnd(seq uint64) (_ endIdentity, found bool) {
 // overrules reports whether the catalog has an end that counts for more than s, whose batch names an earlier term.
 func (c *Catalog) overrules(s Summary, term int64) bool {
 	known, found := c.newestEnd(s.Seq)
-	if term == RestoredTerm { // the journal has confirmed this end, but perhaps not the known one
+	if isRestored(term) { // the journal has confirmed this end, but perhaps not the known one
 		return stateCodes[known.state] == api.JobDone && known.sameJob(identityOf(s, term))
 	}
 	return found && (!known.restored || s.End != api.JobDone)
@@ -110,10 +112,10 @@ func (c *Catalog) overrules(s Summary, term int64) bool {
 // WithoutKnown returns the contents of the next batch, with a blank summary in place of each restored end that the catalog
 // already has. So no tenant's usage counts that job twice.
 func (c *Catalog) WithoutKnown(contents Contents) Contents {
-	if contents.Term == RestoredTerm {
+	if isRestored(contents.Term) {
 		contents.Summaries = slices.Clone(contents.Summaries)
 		for i, s := range contents.Summaries {
-			if c.overrules(s, RestoredTerm) {
+			if c.overrules(s, contents.Term) {
 				contents.Summaries[i] = Summary{Seq: s.Seq}
 			}
 		}
@@ -147,11 +149,11 @@ func (c *Catalog) EndsWith(seq, pos uint64) (list []uint64) {
 	return list
 }
 
-// HasDone reports whether the newest final state that is recorded for the job seq is "done". A restored end does not count,
-// because it may lack the job's output.
+// HasDone reports whether the newest final state that is recorded for the job seq is "done". A restored end does not count
+// if it may lack the job's output.
 func (c *Catalog) HasDone(seq uint64) bool {
 	known, _ := c.newestEnd(seq)
-	return stateCodes[known.state] == api.JobDone && !known.restored
+	return stateCodes[known.state] == api.JobDone && !known.mayLackOutput
 }
 
 // IsListed reports whether a list of jobs should show this entry. The history can record a job's final state several

@@ -82,14 +82,14 @@ func (r *Recovery) Add(seq uint64, data []byte) error {
 // a term has none.
 func (r *Recovery) LastRecord() uint64 { return r.lastSeq }
 
-// LastAcked returns the jobs that [Recovery.LastRecord] has acked.
-func (r *Recovery) LastAcked() (seqs []uint64) {
+// LastAcked returns the operations with which [Recovery.LastRecord] has acked jobs.
+func (r *Recovery) LastAcked() (acks []journal.Op) {
 	for i := range r.lastOps {
 		if op := &r.lastOps[i]; op.Kind == journal.Done && op.Why == journal.Acked {
-			seqs = append(seqs, op.Seq)
+			acks = append(acks, *op)
 		}
 	}
-	return seqs
+	return acks
 }
 
 // Damaged reports whether the journal is missing records, and has no later snapshot that replaces them.

@@ -86,7 +86,7 @@ func (t *Tracker) record(e history.Entry) {
 		r.size += e.Size()
 		r.recorded++
 		r.gate.Note(r.recorded, &e.Job)
-		if e.Job.State == api.JobDone && t.wasErased(e.Job.Key) { // the next leader would not restore it
+		if e.Job.State == api.JobDone && t.wasErased(e.Job.Key) { // its restored end could be hidden
 			r.gate.Require(r.recorded)
 		}
 	}

@@ -25,17 +25,19 @@ func (t *Tracker) restoreEnds(acks leader.LastAcks) {
 	if h == nil || time.Since(ended) > h.MaxAge {
 		return
 	}
-	for _, seq := range acks.Seqs {
-		// A record that removes a job's message has waited for the job's entry, and so has any ack of an erased tenant.
-		if m, stored := t.q.State().Remains.Get(seq); stored && !t.wasErased(queue.AddressOf(t.q.Definition(), m.Line).Key) {
-			t.record(history.Entry{Job: api.Job{Seq: seq, State: api.JobDone, EndedAt: ended.UTC()}, Restored: true})
+	for i := range acks.Ops {
+		ack := &acks.Ops[i]
+		// A record that removes a job's message has waited for the job's entry. A job that an erasure covers must not return.
+		m, stored := t.q.State().Remains.Get(ack.Seq)
+		if stored && ack.Seq > t.q.State().Ledger.Tenants[queue.AddressOf(t.q.Definition(), m.Line).Key].ErasedTo {
+			t.record(history.Entry{Job: api.Job{Seq: ack.Seq, State: api.JobDone, EndedAt: ended.UTC()}, Restored: true, Bare: ack.Bare})
 		}
 	}
 	t.flush()
 }
 
 // wasErased reports whether the queue remembers an erasure of the tenant. The time of a restored end comes from the server's
-// clock, so it cannot tell whether such a tenant's job has ended before the erasure.
+// clock, so a later job of such a tenant could seem to have ended before the erasure, and be hidden.
 func (t *Tracker) wasErased(key string) bool { return t.q.Erased(key, time.Time{}) }
 
 // writeRestored stores restored ends, except those that the history's newest batch has. Usually it has them all, so a change
@@ -49,7 +51,13 @@ func (t *Tracker) writeRestored(ctx context.Context, def *config.Queue, entries 
 			done[s.Seq] = done[s.Seq] || s.End == api.JobDone
 		}
 	}
-	missing := slices.DeleteFunc(slices.Clone(entries), func(e history.Entry) bool { return done[e.Seq] })
-	_, err := t.writeBatches(ctx, def, history.RestoredTerm, missing)
-	return err
+	write := func(term int64, bare bool) error {
+		missing := slices.DeleteFunc(slices.Clone(entries), func(e history.Entry) bool { return done[e.Seq] || e.Bare != bare })
+		_, err := t.writeBatches(ctx, def, term, missing)
+		return err
+	}
+	if err := write(history.RestoredBareTerm, true); err != nil {
+		return err
+	}
+	return write(history.RestoredTerm, false)
 }
