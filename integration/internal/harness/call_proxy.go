@@ -34,7 +34,6 @@ type CallFault struct {
 const (
 	unansweredSubject = "proxy.nobody"
 	refusingSubject   = "proxy.refuse"
-	silentSubject     = "proxy.silence"
 )
 
 // callKind matches the part of a subject that names the operation and its stream, but no tenant, job or consumer.
@@ -47,8 +46,6 @@ func (s *NATSServer) CallProxy() *CallProxy {
 	_, err := nc.Subscribe(refusingSubject, func(m *nats.Msg) {
 		_ = m.Respond([]byte(`{"error":{"code":503,"err_code":10008,"description":"JetStream system temporarily unavailable"}}`))
 	})
-	Equal(s.T, "subscribing", err, nil)
-	_, err = nc.Subscribe(silentSubject, func(*nats.Msg) {})
 	Equal(s.T, "subscribing", err, nil)
 	Equal(s.T, "flushing", nc.Flush(), nil)
 	listener, address := listenOnLoopback(s.T)
@@ -139,7 +136,7 @@ func (p *CallProxy) redirect(subject, reply string) (string, string) {
 	case kind != p.fault.Kind || p.counts[kind] != p.fault.Number:
 		return subject, reply
 	case p.fault.Dropped:
-		return silentSubject, reply
+		return unansweredSubject, unansweredSubject // so not even "no responders" reaches the agent
 	case p.fault.Lost:
 		return subject, unansweredSubject
 	case strings.HasPrefix(subject, "$JS.API.STREAM."):
