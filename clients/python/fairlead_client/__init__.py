@@ -39,7 +39,7 @@ from .signalling import signal as signal  # not in __all__, because "import *" w
 from .topics import Broadcast, Subscription, broadcast, subscribe
 from .worker import Worker, run, run_async, work
 
-__version__ = "1.2.0"
+__version__ = "1.3.0"
 __all__ = [
     "AsyncMessage", "Attempt", "BatchResult", "FairleadError", "Job", "Message", "Published", "Reject", "RetryAfter", "Snooze", "Worker",
     "cancel", "cancel_async", "job", "job_async", "jobs", "publish", "publish_async", "publish_batch", "publish_batch_async",
