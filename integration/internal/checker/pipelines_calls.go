@@ -89,7 +89,8 @@ func (s *pipelineRun) finish() {
 	}
 	for _, p := range s.jobs {
 		if slices.Contains(left, p) {
-			p.stuck = !s.namesSmallSize()
+			// If a woken job was running during the leader's last look for room, only the next look brings the warning back.
+			p.stuck = !s.await(s.namesSmallSize)
 		} else if s.queue.plans && p.key == p.id {
 			s.readPayment(p)
 		}

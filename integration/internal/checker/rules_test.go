@@ -297,6 +297,17 @@ var ruleCases = []struct {
 		s.overlapNextCall(legal)
 		s.retry(p)
 	}},
+	{"a dead letter is refused for an older version that was not retried", promiseRetry, func(s *historyBuilder, legal bool) {
+		older := s.publish(message{id: "x", replace: true})
+		s.finish(older, api.Reject)
+		later := s.publish(message{id: "x", dedup: api.DedupNone})
+		s.finish(later, api.Reject)
+		if legal {
+			s.retry(older)
+		}
+		r := s.retry(later)
+		r.outcome, r.code, r.seq = refused, api.CodeReplaced, 0
+	}},
 	{"a delay is cut short", promiseNotEarly, func(s *historyBuilder, legal bool) {
 		p := s.publish(message{delay: time.Second})
 		s.sleep(either(legal, time.Second, time.Second/2))
