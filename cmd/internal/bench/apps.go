@@ -21,7 +21,21 @@ const (
 	idleInterval = 10 * time.Millisecond
 	// warmUpDivisor gives the fraction of the jobs that is not timed, because the workers are still connecting.
 	warmUpDivisor = 10
+	// leaderWarmUp exceeds the time in which a new leader hears all agents. Until then, each ack takes two writes in a row.
+	leaderWarmUp = 4 * time.Second
 )
+
+// withSettledAgents is like withAgents, but first waits until the queue's leader is no longer new.
+func (b *bench) withSettledAgents(ctx context.Context, c Case, measure func(apps []*client.Client) error) error {
+	return b.withAgents(ctx, c, func(apps []*client.Client) error {
+		select {
+		case <-time.After(leaderWarmUp):
+			return measure(apps)
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	})
+}
 
 // appJob returns a job for a worker of package benchworker. A job takes the same time in every run.
 func (c Case) appJob(number int) client.Message {
@@ -50,7 +64,7 @@ func (c Case) storeAppJobs(ctx context.Context, app *client.Client, n int) error
 // jobs, and the CPU time of a job.
 func (b *bench) measureAppBacklog(ctx context.Context, c Case) (r Result, err error) {
 	jobs := max(b.Messages/max(c.app.divisor, 1), 2)
-	err = b.withAgents(ctx, c, func(apps []*client.Client) error {
+	err = b.withSettledAgents(ctx, c, func(apps []*client.Client) error {
 		if c.app.fullHistory {
 			if err := b.fillHistory(ctx, c, apps[0]); err != nil {
 				return err
@@ -107,7 +121,7 @@ func (b *bench) measureIdleApp(ctx context.Context, c Case) (r Result, err error
 	samples := min(b.Samples, b.Messages)
 	warmUp := samples/warmUpDivisor + 1
 	sent := make([]time.Time, warmUp+samples)
-	err = b.withAgents(ctx, c, func(apps []*client.Client) error {
+	err = b.withSettledAgents(ctx, c, func(apps []*client.Client) error {
 		var cpu time.Duration
 		runs, err := b.withWorkers(ctx, c, apps, len(sent), func(p *workerPool) error {
 			before := childrenCPU()

@@ -47,8 +47,9 @@ times, so less is better.
 --apps adds the cases below, which measure what apps run. They use the queue from init, ten
 tenants, and workers that are separate processes. Each also runs on three servers, as in
 App/replicas=3/varied. All but App/idle work through a backlog: the varied cases through half of
---messages, and App/empty=1 through a twentieth. The first tenth of the jobs is not timed. A full
-history has 100,000 jobs, or ten times --messages if that is less.
+--messages, and App/empty=1 through a twentieth. The agents first idle for four seconds, because a
+new leader is slower. The first tenth of the jobs is not timed. A full history has 100,000 jobs, or
+ten times --messages if that is less.
 
 idle-ns is the mean time from the end of a job to the start of the next in the same slot. cpu-ns is
 the CPU time of the workers, agents and servers for each job. It needs Linux, and leaves out the

@@ -8,6 +8,7 @@ import re
 import socket
 import subprocess
 import sys
+import time
 from collections.abc import Sequence
 from contextlib import ExitStack, closing
 from pathlib import Path
@@ -21,6 +22,7 @@ from .trial import Job
 
 WORKERS = Path(__file__).resolve().parent / "workers"
 LANGUAGES = ["go", "python", "node", "ruby", "celery"]
+LEADER_WARM_UP = 4  #: seconds in which a new leader hears all agents. Until then, each ack takes two writes in a row
 
 
 class Build(NamedTuple):
@@ -110,6 +112,7 @@ class FairleadQueue:
             self.processes.append(Process(self.stack, self.folder, name, Command([binary, "run", "--config", home / "fairlead.yaml"])))
             wait_for_text('"ready"', self.processes[-1:], servers)
             run_first_job(self.sockets[-1])
+        time.sleep(LEADER_WARM_UP)
 
     def store(self, jobs: Sequence[Job]) -> None:
         if self.language == "celery":
