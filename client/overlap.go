@@ -44,5 +44,10 @@ func (s *pullSequence) finish(p *numberedPull, hasJobs bool, handle func()) {
 // mayOverlap reports whether the worker should pull for that many free handlers, although other pulls are in flight.
 func (w *worker) mayOverlap(free int) bool {
 	allNumbered := len(w.sequence.pulls) == w.pullsInFlight
-	return w.sequence.invited == w.session && allNumbered && w.pullsInFlight < maxPulls && free > w.requested/overlapShares
+	isWorthIt := free > w.requested/overlapShares && !w.hasEndedAtOnce()
+	return w.sequence.invited == w.session && allNumbered && w.pullsInFlight < maxPulls && isWorthIt
 }
+
+// hasEndedAtOnce reports whether all handlers have returned right after the latest start. Such quick handlers wait for the open
+// pull, and then share the next one. With pulls of their own, two groups would keep waiting for each other's journal record.
+func (w *worker) hasEndedAtOnce() bool { return w.running == 0 && w.lastEnd.Sub(w.lastStart) < linger }

@@ -26,6 +26,7 @@ func (w *worker) finishJob(j *job) {
 	j.cancel(nil)
 	j.running = false
 	w.running--
+	w.lastEnd = time.Now()
 	if j.session == w.session {
 		w.runningInSession--
 	}

@@ -99,6 +99,7 @@ type worker struct {
 	held             map[string]*job
 	running          int       // the number of running handlers
 	lastStart        time.Time // when the latest handlers started
+	lastEnd          time.Time // when the latest handler returned
 	pending          []*job    // jobs whose results are waiting to be sent
 	pendingSince     time.Time
 	settleBytes      int // bytes of outputs and error messages in the settle requests in flight
