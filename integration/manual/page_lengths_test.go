@@ -13,6 +13,16 @@ import (
 // details to a reference page. Do not compress its sentences.
 const mostWordsInGuide = 950
 
+// These limit the words of all guides, and of all written pages. When a feature needs more, first look for a fact that stands
+// twice, or that has become untrue.
+const (
+	mostWordsInGuides = 34_200
+	mostWordsWritten  = 76_000
+)
+
+// uncountedPages are generated, or grow with every release.
+var uncountedPages = []string{"commands-reference.md", "configuration-reference.md", "older-releases.md"}
+
 // referencePages are looked up and not read through, so each is as long as its facts. So is any page named *-reference.md.
 var referencePages = []string{
 	"benchmarks.md", "clients.md", "go.md", "guarantees.md", "logs.md", "metrics.md", "node.md", "older-releases.md",
@@ -52,18 +62,30 @@ func TestPageLengths(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	total := 0
+	guides, written := 0, 0
 	for _, file := range append(files, "../../README.md") {
 		text, err := os.ReadFile(file)
 		if err != nil {
 			t.Fatal(err)
 		}
 		words := visibleWords(string(text))
-		total += words
 		t.Logf("%5d %s", words, file)
-		if words > mostWordsInGuide && !isReferencePage(file) {
+		if !slices.Contains(uncountedPages, filepath.Base(file)) {
+			written += words
+		}
+		if isReferencePage(file) {
+			continue
+		}
+		guides += words
+		if words > mostWordsInGuide {
 			t.Errorf("%s has %d words, and a guide may have %d", file, words, mostWordsInGuide)
 		}
 	}
-	t.Logf("%5d in all", total)
+	t.Logf("%5d in the guides, and %d in all written pages", guides, written)
+	if guides > mostWordsInGuides {
+		t.Errorf("the guides have %d words, and may have %d", guides, mostWordsInGuides)
+	}
+	if written > mostWordsWritten {
+		t.Errorf("the written pages have %d words, and may have %d", written, mostWordsWritten)
+	}
 }
