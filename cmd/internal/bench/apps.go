@@ -21,15 +21,15 @@ const (
 	idleInterval = 10 * time.Millisecond
 	// warmUpDivisor gives the fraction of the jobs that is not timed, because the workers are still connecting.
 	warmUpDivisor = 10
-	// leaderWarmUp exceeds the time in which a new leader hears all agents. Until then, each ack takes two writes in a row.
-	leaderWarmUp = 4 * time.Second
+	// LeaderWarmUp exceeds the time in which a new leader hears all agents. Until then, each ack takes two writes in a row.
+	LeaderWarmUp = 4 * time.Second
 )
 
 // withSettledAgents is like withAgents, but first waits until the queue's leader is no longer new.
 func (b *bench) withSettledAgents(ctx context.Context, c Case, measure func(apps []*client.Client) error) error {
 	return b.withAgents(ctx, c, func(apps []*client.Client) error {
 		select {
-		case <-time.After(leaderWarmUp):
+		case <-time.After(b.WarmUp):
 			return measure(apps)
 		case <-ctx.Done():
 			return ctx.Err()

@@ -43,6 +43,8 @@ type Options struct {
 	InitFile       string // the file that init writes; AppCases use its queue
 	Worker         Worker // runs a worker of AppCases
 	BaselineWorker Worker // like Worker, but with the baseline's client; nil if there is none
+	// WarmUp is how long each of AppCases waits after its agents are ready. Real agents need [LeaderWarmUp].
+	WarmUp time.Duration
 
 	Cases    []Case // what to measure; see Match
 	Messages int    // jobs per case; at least 2

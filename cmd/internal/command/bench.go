@@ -146,7 +146,7 @@ func checkBenchServers(o bench.Options) error {
 // is the path of another fairlead binary to compare with, or "".
 func (a *app) runBench(ctx context.Context, o bench.Options, baseline string, output *benchOutput) error {
 	return a.withTempDir(ctx, func(ctx context.Context, dir string) error {
-		o.Dir, o.InitFile = dir, starterConfig
+		o.Dir, o.InitFile, o.WarmUp = dir, starterConfig, bench.LeaderWarmUp
 		if err := a.setBenchPrograms(ctx, &o, baseline); err != nil {
 			return err
 		}
