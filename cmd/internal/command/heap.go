@@ -6,6 +6,8 @@ import (
 	"runtime/debug"
 	"runtime/metrics"
 	"sync/atomic"
+
+	"golang.org/x/sys/unix"
 )
 
 const (
@@ -26,7 +28,7 @@ const (
 // paceCollector lowers the garbage collector's target percentage as the live heap grows, until stop is called. It
 // leaves the percentage alone if the operator has set GOGC.
 func paceCollector() (stop func()) {
-	untouched := make([]byte, ballast)
+	untouched := newBallast()
 	var stopped atomic.Bool
 	if os.Getenv("GOGC") == "" {
 		live, percent := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/scan/stack:bytes"}}, gcPercent(ballast)
@@ -44,6 +46,14 @@ func paceCollector() (stop func()) {
 		stopped.Store(true)
 		runtime.KeepAlive(untouched)
 	}
+}
+
+// newBallast allocates the ballast, and returns its pages to the system. Go zeroes a whole allocation that begins on
+// a page that was used before, and that makes all of its pages resident.
+func newBallast() []byte {
+	b := make([]byte, ballast)
+	_ = unix.Madvise(b, unix.MADV_DONTNEED) // if this fails, the agent only uses more memory
+	return b
 }
 
 // afterEachCollection calls f after each garbage collection, one call at a time, until stopped is true. The runtime measures the live heap
