@@ -74,7 +74,7 @@ func TestWorkResumesAfterAnotherProgramHasFilledTheDisk(t *testing.T) {
 	a.Batch("q", jobs...)
 	free := d.fill()
 	a.TryPublish("q", strings.Repeat("x", 100_000)) // fails on the disk, unless the agent has measured it already
-	awaitProblem(a, []string{"disk_failed", "store_full"}, "disk", "0 MiB free")
+	awaitProblem(a, []string{"disk_failed", "store_full"}, "disk", "only 0 MiB free")
 	free()
 	wantRecovery(a, jobs)
 }
@@ -92,7 +92,7 @@ func TestAFullDiskGetsNoPurge(t *testing.T) {
 		app.Take(1, 1)
 	}
 	free := d.fill()
-	harness.Eventually(t, "the agent has measured the disk", harness.Timeout, func() bool { return a.HasWarning("0 MiB free") })
+	harness.Eventually(t, "the agent has measured the disk", harness.Timeout, func() bool { return a.HasWarning("only 0 MiB free") })
 	_, refusal := a.TryPublish("q", "refused")
 	harness.Equal(t, "the reason of a refusal", refusal.Reason, "store_full")
 	harness.Eventually(t, "the purge is withheld", harness.Timeout, func() bool {
@@ -129,7 +129,7 @@ func TestAnAgentThatStartsOnAFullDiskWaitsForRoom(t *testing.T) {
 	a.Stop()
 	free := d.fill()
 	a = harness.StartAgent(t, d.settings)
-	awaitProblem(a, []string{"disk_failed"}, "disk", "0 MiB free")
+	awaitProblem(a, []string{"disk_failed"}, "disk", "only 0 MiB free")
 	_, refusal := a.TryPublish("q", "refused")
 	harness.Equal(t, "the reason of a refusal", refusal.Reason, "store_full")
 	free()
