@@ -6,6 +6,7 @@ import (
 	"runtime/debug"
 	"runtime/metrics"
 	"sync/atomic"
+	"unsafe"
 
 	"golang.org/x/sys/unix"
 )
@@ -51,7 +52,11 @@ func paceCollector() (stop func()) {
 // newBallast allocates the ballast, and returns its pages to the system. Go zeroes a whole allocation that begins on
 // a page that was used before, and that makes all of its pages resident.
 func newBallast() []byte {
-	b := make([]byte, ballast)
+	// The system takes only whole pages, and they can be larger than Go's. So the ballast starts at a page boundary.
+	pageSize := uintptr(os.Getpagesize())
+	b := make([]byte, ballast+pageSize)
+	start := pageSize - uintptr(unsafe.Pointer(&b[0]))%pageSize
+	b = b[start : start+ballast]
 	_ = unix.Madvise(b, unix.MADV_DONTNEED) // if this fails, the agent only uses more memory
 	return b
 }

@@ -14,9 +14,6 @@ func TestTheBallastTakesNoMemoryOnPagesThatWereUsedBefore(t *testing.T) {
 	runtime.KeepAlive(bytes.Repeat([]byte{1}, 2*ballast))
 	runtime.GC()
 	b, pages := newBallast(), make([]byte, ballast/os.Getpagesize())
-	if uintptr(unsafe.Pointer(&b[0]))%uintptr(os.Getpagesize()) != 0 {
-		t.Skip("the pages of this system are larger than Go's")
-	}
 	if _, _, errno := unix.Syscall(unix.SYS_MINCORE, uintptr(unsafe.Pointer(&b[0])), ballast, uintptr(unsafe.Pointer(&pages[0]))); errno != 0 {
 		t.Fatal(errno)
 	}
