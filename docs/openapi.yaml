@@ -1268,7 +1268,7 @@ components:
     MessageKey: {name: Fairlead-Key, in: header, description: "tenant key, percent-encoded UTF-8. Default: what the queue's key_from finds, else none. Application headers are Fairlead-Header-NAME: up to 64, 8 KiB together", schema: {type: string}}
     Plan: {name: Fairlead-Plan, in: header, description: "the tenant's plan from now on, a name under the queue's plans", schema: {type: string}}
     Weight: {name: Fairlead-Weight, in: header, description: three decimals count, schema: {type: number, exclusiveMinimum: 0, maximum: 1000}}
-    Id: {name: Fairlead-Id, in: header, description: "finds the job, and is stored once per key for as long as Fairlead-Dedup says", schema: {type: string, maxLength: 256}}
+    Id: {name: Fairlead-Id, in: header, description: "finds the job, and is stored once per key for as long as Fairlead-Dedup says. With the application header x-fairlead-once, a token of up to 128 bytes, a key gets one job for each token within dedup_window, and the id opens no window. A token needs an id, and excludes Fairlead-Replace", schema: {type: string, maxLength: 256}}
     Dedup: {name: Fairlead-Dedup, in: header, schema: {$ref: "#/components/schemas/Dedup"}}
     Kind: {name: Fairlead-Kind, in: header, schema: {$ref: "#/components/schemas/Kind"}}
     Replace: {name: Fairlead-Replace, in: header, description: "with an id: take the place of the message of that id and key that waits, instead of being dropped. true, or a duration after which the first one is delivered at the latest", schema: {type: string}}
@@ -1621,6 +1621,7 @@ components:
         durability: {type: array, items: {$ref: "#/components/schemas/Durability"}, description: "what a power cut can lose; without the queues whose streams the agent has not seen"}
         subscriptions: {type: array, items: {$ref: "#/components/schemas/Subscription"}, description: "one for each queue that subscribes to events"}
         outbox: {$ref: "#/components/schemas/OutboxStatus"}
+        publish_tokens: {type: boolean, description: "the agent honours the header x-fairlead-once, and knows of no agent of its queues that ignores it"}
     OutboxStatus:
       type: object
       description: the agent's relay and its table; absent without the setting outbox

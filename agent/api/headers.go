@@ -84,3 +84,8 @@ const HeaderSignals = "Fairlead-Signals"
 // HeaderProcess identifies the process that opens a session. The agent assumes that sessions with the same value crash
 // together. The response echoes the header.
 const HeaderProcess = "Fairlead-Process"
+
+// OnceHeader is the application header with the token of a publish, which has at most 128 bytes. A queue stores one job
+// for each token of a tenant within its dedup window, and the job's id then opens no window. The header is not stored.
+// It is an application header because every agent accepts those; see [AgentStatus.PublishTokens].
+const OnceHeader = "x-fairlead-once"

@@ -141,7 +141,7 @@ func (s *featureStates) forgetNeeds() {
 
 func understandsAll(p Peer) bool {
 	lacks := func(name string) bool { return !slices.Contains(p.Features, name) }
-	return !slices.ContainsFunc(journal.KnownFeatures(), lacks) && !lacks(restoredEndsAbility)
+	return !slices.ContainsFunc(journal.KnownFeatures(), lacks) && !lacks(restoredEndsAbility) && !lacks(tokensAbility)
 }
 
 // inheritFeatures turns on, for a new leader, the journal features that the previous leader's last record lists. They
@@ -181,6 +181,7 @@ func (l *leader) negotiate(now time.Time) {
 		}
 	}
 	l.features.restoresEnds = l.fleet.countLacking(restoredEndsAbility) == 0 && (l.features.restoresEnds || l.hasDiscoveredFleet(now))
+	l.fleet.ignoresTokens = l.fleet.anyLacks(tokensAbility)
 	if l.q.Definition().FairShare.Storage && l.fleet.anyLacks(storageAbility) {
 		notices = append(notices, "some agents run an older version, and ignore fair_share.storage. Upgrade those agents")
 	}

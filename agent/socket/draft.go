@@ -112,6 +112,9 @@ var reservedHeaders = []string{"content-type", "content-encoding", "traceparent"
 
 // addAppHeader validates an application header, and adds it to the job. name must be in lower case.
 func (d *draft) addAppHeader(name, value string) error {
+	if name == api.OnceHeader {
+		return d.setOnce(value)
+	}
 	d.headerCount++
 	d.headerBytes += len(name) + len(value)
 	_, twice := d.Headers[name]
@@ -202,7 +205,7 @@ func (d *draft) finalize(now time.Time) error {
 	if ttl := cmp.Or(d.TTL, d.queue.TTL); ttl > 0 && wait >= ttl {
 		return badRequest("the job would expire before it is due: its TTL ends in %v, but the job is due in %v. Use a longer TTL, or an earlier time", ttl, wait.Round(time.Millisecond))
 	}
-	return d.checkLock()
+	return cmp.Or(d.checkOnce(), d.checkLock())
 }
 
 // extractKey finds the job's tenant in the header or payload field that the fair_share.key_from setting names. It does

@@ -92,6 +92,9 @@ func readEvent(h http.Header, subscribers []config.Queue) (*draft, error) {
 	if err := d.readHeaders(h); err != nil {
 		return nil, err
 	}
+	if d.Once != "" {
+		return nil, invalidHeader("an event cannot have the header %s: its id alone detects its repeats", api.OnceHeader)
+	}
 	for i := range subscribers {
 		d.queue = &subscribers[i]
 		if err := d.checkLock(); err != nil {

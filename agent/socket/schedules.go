@@ -39,11 +39,15 @@ const (
 
 // forbiddenScheduleHeaders lists the publish headers that a schedule rejects, because they make no sense for a repeated
 // job.
-var forbiddenScheduleHeaders = []string{api.HeaderID, api.HeaderDelay, api.HeaderAt, api.HeaderReplace}
+var forbiddenScheduleHeaders = []string{api.HeaderID, api.HeaderDelay, api.HeaderAt, api.HeaderReplace, api.HeaderPrefix + api.OnceHeader}
 
 // ParseStored builds a job from the headers and payload that a schedule has stored. It validates them against the
 // queue's current settings, like a publish through the socket. The result has no tenant key.
 func ParseStored(q *config.Queue, h http.Header, data []byte) (broker.Publication, error) {
+	if name := api.HeaderPrefix + api.OnceHeader; h.Get(name) != "" { // an older agent has stored it
+		h = h.Clone()
+		h.Del(name)
+	}
 	d := newDraft(q)
 	if err := d.readHeaders(h); err != nil {
 		return broker.Publication{}, err

@@ -108,7 +108,30 @@ func (r *row) writeLine(lines *bytes.Buffer) error {
 	if options["at"] != nil && options["id"] == nil && options["dedup"] == nil && options["replace"] == nil {
 		line["dedup"] = api.DedupWindow
 	}
+	if headers, ok := r.headersWithToken(options); ok {
+		line["headers"] = headers
+	}
 	return json.NewEncoder(lines).Encode(line)
+}
+
+// headersWithToken returns the job's headers, with the row's id as the token of the publish. It returns false if the
+// job's id recognises a repeat of the row, if the row has a token, or if it cannot have one.
+func (r *row) headersWithToken(options map[string]json.RawMessage) (map[string]json.RawMessage, bool) {
+	text := func(name string) string { return strings.ToLower(strings.Trim(string(options[name]), `" `)) }
+	if dedup := api.Dedup(text("dedup")); dedup != api.DedupNone && dedup != api.DedupUnfinished || text("replace") != "" {
+		return nil, false
+	}
+	headers := map[string]json.RawMessage{}
+	if options["headers"] != nil && json.Unmarshal(options["headers"], &headers) != nil {
+		return nil, false // the agent names the mistake
+	}
+	for name := range headers { // order does not matter: any token decides
+		if strings.EqualFold(name, api.OnceHeader) {
+			return nil, false
+		}
+	}
+	headers[api.OnceHeader], _ = json.Marshal(r.id) // cannot fail: a string
+	return headers, true
 }
 
 // isSeconds reports whether an option is a duration without a unit. Rows for the Python client may have those, but the

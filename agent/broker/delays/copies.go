@@ -24,6 +24,9 @@ import (
 // does any other id that an agent assigns.
 const copyIDPrefix = "=delayed:"
 
+// CopyID returns the message id under which the delayed job with the given handle enters its queue.
+func CopyID(handle string) string { return copyIDPrefix + handle }
+
 var (
 	// errEarly means that a job is due by the server's clock, but not yet by this agent's.
 	errEarly = errors.New("a delayed job is not due yet")
@@ -243,7 +246,7 @@ func (m *mover) deleteOriginals(ctx context.Context, batch []transfer) {
 // plan, because that plan already took effect when the job was published.
 func (d *Delays) copyOf(name string, subj names.Delayed, stored nats.Header, data []byte, now time.Time) *nats.Msg {
 	h := headers.Copy(stored, headers.Plan)
-	h[headers.MsgID], h[headers.Delayed] = []string{copyIDPrefix + subj.Handle}, []string{subj.Handle}
+	h[headers.MsgID], h[headers.Delayed] = []string{CopyID(subj.Handle)}, []string{subj.Handle}
 	if expires := headers.ParseExpiry(stored.Get(headers.Expires)); !expires.IsZero() {
 		headers.SetExpiry(h, expires, now, 0) // no dedup window: the job's stand-in reserves its id
 	}

@@ -74,19 +74,38 @@ func (d *Delays) Store(q config.Queue, m *nats.Msg, at, now time.Time, done func
 type Limited struct {
 	delays *Delays
 	limit  storage.Pressure
+	handle string // "" gives each job a new one
 }
 
 // Within returns a writer with the given result of [storage.PublishLimit].
-func (d *Delays) Within(limit storage.Pressure) Limited { return Limited{d, limit} }
+func (d *Delays) Within(limit storage.Pressure) Limited { return Limited{delays: d, limit: limit} }
+
+// Under returns a writer that stores a job under a result of [NewHandle]. The job is due at that handle's time. An empty
+// handle changes nothing.
+func (l Limited) Under(handle string) Limited {
+	l.handle = handle
+	return l
+}
+
+// NewHandle returns a handle for a job with the given headers that is due at the given time.
+func NewHandle(h nats.Header, at time.Time) string {
+	if headers.Read(h).Headers[api.RetryHeader] != "" {
+		return names.NewRetryHandle(at)
+	}
+	return names.NewHandle(at)
+}
 
 // Store is like [Delays.Store].
 func (l Limited) Store(q config.Queue, m *nats.Msg, at, now time.Time, done func(names.Delayed, wire.PubAck, error)) {
 	d := l.delays
 	class, token, _ := names.Split(strings.TrimPrefix(m.Subject, d.Names.SubjectPrefix(q.Name)))
-	subj := names.Delayed{Class: class, Token: token, Handle: names.NewHandle(at), At: at}
-	if headers.Read(m.Header).Headers[api.RetryHeader] != "" {
-		subj.Handle = names.NewRetryHandle(at)
+	subj := names.Delayed{Class: class, Token: token, Handle: l.handle}
+	if fixed, ok := names.ParseHandle(l.handle); ok {
+		at = fixed
+	} else {
+		subj.Handle = NewHandle(m.Header, at)
 	}
+	subj.At = at
 	m.Header[headers.Published] = []string{now.UTC().Format(time.RFC3339Nano)}
 	if limit := q.Limits.MaxBytes; limit > 0 && queuedSize(d.copyOf(q.Name, subj, m.Header, m.Data, now)) > limit {
 		done(subj, wire.PubAck{}, &wire.FullError{Reason: wire.FullBytes})

@@ -285,3 +285,21 @@ func TestARelayWithNothingToDoRollsNothingBack(t *testing.T) {
 		check(t, tx.Commit())
 	}
 }
+
+func TestARepeatedRowIsOneJobWhateverItsDedup(t *testing.T) {
+	t.Parallel()
+	d, a := newDatabase(t, outbox.Postgres), startAgent(t)
+	for range 2 {
+		d.exec(`insert into outbox (id, queue, tenant, payload, options) values
+			('00000000-0000-0000-0000-000000000001', 'mail', 'acme', '1', '{"id": "task", "dedup": "none"}'),
+			('00000000-0000-0000-0000-000000000002', 'mail', 'acme', '2', '{"id": "task", "dedup": "none", "headers": {"region": "eu"}}'),
+			(default, 'mail', 'acme', '3', '{"id": "task", "dedup": "window", "headers": {"x-fairlead-once": "a"}}'),
+			(default, 'mail', 'acme', '4', '{"id": "task", "dedup": "window", "headers": {"x-fairlead-once": "b"}}')`)
+		d.relayOnce(a.Client)
+	}
+	var got []string
+	for _, job := range a.jobs("mail") {
+		got = append(got, fmt.Sprint(string(job.Payload()), job.Headers))
+	}
+	expect.Equal(t, "the jobs", got, []string{"1map[]", "2map[region:eu]", "3map[]", "4map[]"})
+}

@@ -8,9 +8,9 @@
 // empties each queue and reads the queue once more. The rules then check the history.
 //
 // Drills (drills.go) are fixed sequences of calls that cover cases which random operations rarely produce. The drills
-// before the script publish to idle workers, use the same ids for delayed and undelayed jobs, and debounce an id. The
-// drills after the script give the leader some state, such as a pause, and restart both agents. They then attempt the
-// operations that this state forbids.
+// before the script publish to idle workers, use the same ids for delayed and undelayed jobs, repeat publishes with
+// tokens (tokens.go), and debounce an id. The drills after the script give the leader some state, such as a pause, and
+// restart both agents. They then attempt the operations that this state forbids.
 //
 // Pipelines (pipelines.go) run last, in each of the random queues. They cover signals, the costs of steps, unknown
 // kinds, frameworks' retries, full stores, a full NATS and restores. Scripts and pipelines both check that every wait

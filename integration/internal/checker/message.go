@@ -21,6 +21,7 @@ type message struct {
 	lock    string
 	limit   int // the lock's limit; 0 means 1
 	dedup   api.Dedup
+	once    string // the token of the publish
 	level   int
 	plan    string
 	replace bool
@@ -102,6 +103,9 @@ func (m message) batchLine() api.BatchMessage {
 	line := api.BatchMessage{Data: json.RawMessage(strconv.Quote(m.payload())), Priority: json.RawMessage(strconv.Itoa(m.level)),
 		Key: m.key, ID: m.id, Kind: m.kind, Dedup: m.dedup, Plan: m.plan, Delay: formatOptional(m.delay), TTL: formatOptional(m.ttl),
 		Lock: m.lock, LockLimit: m.limit}
+	if m.once != "" {
+		line.Headers = map[string]string{api.OnceHeader: m.once}
+	}
 	if m.maxWait > 0 {
 		line.Replace = json.RawMessage(strconv.Quote(m.maxWait.String()))
 	} else if m.replace {
@@ -119,7 +123,7 @@ func (m message) headers() map[string]string {
 	}
 	return map[string]string{api.HeaderKey: m.key, api.HeaderID: m.id, api.HeaderPlan: m.plan, api.HeaderPriority: string(line.Priority),
 		api.HeaderKind: m.kind, api.HeaderDedup: string(m.dedup), api.HeaderLock: m.lock, api.HeaderLockLimit: limit,
-		api.HeaderDelay: line.Delay, api.HeaderTTL: line.TTL, api.HeaderReplace: strings.Trim(string(line.Replace), `"`)}
+		api.HeaderPrefix + api.OnceHeader: m.once, api.HeaderDelay: line.Delay, api.HeaderTTL: line.TTL, api.HeaderReplace: strings.Trim(string(line.Replace), `"`)}
 }
 
 func formatOptional(d time.Duration) string {

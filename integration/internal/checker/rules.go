@@ -16,6 +16,7 @@ const (
 	promiseLongestWait   = "a version is due within the longest wait, and then keeps its place"
 	promiseDuplicate     = "only an id that is in use is a duplicate"
 	promiseIDOnce        = "an id is stored once"
+	promiseToken         = "a token is stored once, and only its repeat is a duplicate"
 	promiseRetry         = "a dead letter is retried once, unless it was replaced"
 	promiseNotEarly      = "no delay, backoff or snooze is cut short"
 	promisePunctual      = "a job is available as soon as it is due"
@@ -87,6 +88,7 @@ var queueRules = []func(*oracle){
 	(*oracle).checkRemovals,
 	(*oracle).checkNewest,
 	(*oracle).checkDuplicates,
+	(*oracle).checkTokens,
 	(*oracle).checkEventIDs,
 	(*oracle).checkSchedules,
 	(*oracle).checkRetries,

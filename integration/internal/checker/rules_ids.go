@@ -154,7 +154,7 @@ func (o *oracle) mayForgetIDs(s span) bool {
 // at that time.
 func (o *oracle) checkDuplicates() {
 	for _, p := range o.publishes {
-		if !p.duplicate || p.event || !o.isSingleTry(p.call) {
+		if !p.duplicate || p.event || p.once != "" || !o.isSingleTry(p.call) {
 			continue
 		}
 		second := &job{message: p.message, origin: p.call, publish: p, certain: true}

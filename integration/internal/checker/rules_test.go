@@ -249,6 +249,14 @@ var ruleCases = []struct {
 		s.show(s.publish(version), api.JobDelayed).jobs[0].NextAt = s.began.Add(first.from + time.Minute + either(legal, 0, time.Second))
 		s.show(first, api.JobReplaced)
 	}},
+	{"a token is stored twice", promiseToken, func(s *historyBuilder, legal bool) {
+		s.publish(message{id: "x", dedup: api.DedupNone, once: "1", delay: longDuration})
+		s.publish(message{id: "x", dedup: api.DedupNone, once: either(legal, "2", "1")})
+	}},
+	{"a new token is dropped for its id", promiseToken, func(s *historyBuilder, legal bool) {
+		s.publish(message{id: "x", dedup: api.DedupNone, once: "1"})
+		s.publish(message{id: "x", dedup: api.DedupNone, once: either(legal, "1", "2")}).duplicate = true
+	}},
 	{"a reminder is dropped for the id of its order", promiseDuplicate, func(s *historyBuilder, legal bool) {
 		s.publish(message{id: "x", dedup: api.DedupWindow})
 		s.publish(message{id: "x", delay: longDuration, dedup: either(legal, api.DedupWindow, "")}).duplicate = true

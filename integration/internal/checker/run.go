@@ -99,6 +99,7 @@ func (p Plan) Run(ctx context.Context, fleet Fleet) []Report {
 	inAll((*session).awaitLeader)
 	inAll((*session).feedIdleWorkers)
 	inAll((*session).shareIDs)
+	inAll((*session).repeatTokens)
 	inAll((*session).debounceID)
 	inAll((*session).play)
 	inAll((*session).endSchedules)
