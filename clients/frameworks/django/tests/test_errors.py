@@ -1,14 +1,15 @@
 """Bad settings, a missing agent and undeclared queues: each error names the cure."""
 
+import json
 from datetime import timedelta
 from unittest import mock
 
 from harness import Case, backend
 from django.core import checks
 from django.core.exceptions import ImproperlyConfigured
-from django.db import transaction
+from django.db import connections, transaction
 from django.tasks.exceptions import InvalidTask
-from django.test import override_settings
+from django.test import TestCase, override_settings
 from django.utils import timezone
 from shop import tasks
 
@@ -122,3 +123,49 @@ class TestEnqueue(Case):
             outside = tasks.echo.enqueue()
         self.assertEqual([found.id for found in jobs("default")], [kept.id, outside.id])
         self.assertIsNotNone(kept.enqueued_at)
+
+    def stored(self):
+        return [json.loads(found.data)["args"][0] for found in jobs("default", payload=True)]
+
+    def test_by_default_a_task_waits_for_the_commit(self):
+        self.agent()
+        with transaction.atomic():
+            tasks.echo.enqueue("rolled back")
+            transaction.set_rollback(True)
+        with transaction.atomic():
+            tasks.echo.enqueue("committed")
+            self.assertEqual(self.stored(), [])
+        self.assertEqual(self.stored(), ["committed"])
+
+    def test_by_default_a_missing_agent_or_queue_raises_inside_the_transaction(self):
+        with override_settings(TASKS=backend(enqueue_timeout=0)), transaction.atomic():
+            self.assertRaisesRegex(FairleadError, "no_agent", tasks.echo.enqueue)
+            self.agent(mail=None)
+            self.assertRaisesRegex(FairleadError, "unknown_queue.*name: shop-mail", tasks.echo.using(queue_name="shop.mail").enqueue)
+        self.assertEqual(self.stored(), [])
+
+    def test_by_default_a_task_is_sent_at_once_where_no_commit_would_send_it(self):
+        self.agent()
+        with mock.patch.object(type(connections["default"]), "ensure_connection", side_effect=AssertionError("it has connected")):
+            tasks.echo.enqueue("outside")
+        atomics = TestCase._enter_atomics()
+        with transaction.atomic():
+            tasks.echo.enqueue("test case")
+        TestCase._rollback_atomics(atomics)
+        transaction.set_autocommit(False)
+        self.addCleanup(transaction.set_autocommit, True)
+        self.addCleanup(transaction.rollback)
+        tasks.echo.enqueue("manual")
+        with transaction.atomic():
+            tasks.echo.enqueue("atomic in manual")
+        self.assertEqual(self.stored(), ["outside", "test case", "manual", "atomic in manual"])
+
+    def test_a_written_on_commit_is_followed_as_it_is(self):
+        with override_settings(TASKS=backend(on_commit=True)), transaction.atomic():
+            tasks.echo.enqueue("needs no agent yet")
+            self.agent()
+        for value in (False, None):
+            with override_settings(TASKS=backend(on_commit=value)), transaction.atomic():
+                tasks.echo.enqueue(value)
+                transaction.set_rollback(True)
+        self.assertEqual(self.stored(), ["needs no agent yet", False, None])

@@ -110,6 +110,13 @@ class Queues:
             raise self._undeclared(missing)
         return found
 
+    def require(self, theirs: str) -> None:
+        """Raise unless the agent answers and takes jobs for a queue. Like a publish, it needs no leader, and lets a dev agent create the queue."""
+        try:
+            shared(self._socket).call("POST", f"{queue_path(self.name(theirs))}/batch", repeatable=True)
+        except FairleadError as error:
+            raise (self._undeclared([theirs]) if error.code == "unknown_queue" else error) from None
+
     def get(self, theirs: str) -> Queue:
         """Return a queue, usually without asking the agent."""
         place = self._place(theirs)

@@ -14,7 +14,7 @@ from functools import cache, cached_property, partial
 from typing import Any, Callable
 
 from asgiref.sync import sync_to_async
-from django.db import transaction
+from django.db import DEFAULT_DB_ALIAS, transaction
 from django.tasks import DEFAULT_TASK_QUEUE_NAME, Task, TaskResult
 from django.tasks.backends.base import BaseTaskBackend
 from django.tasks.base import TASK_MAX_PRIORITY
@@ -25,6 +25,7 @@ from django.utils.crypto import get_random_string
 from ..adapter import locks, tenants
 from ..adapter.queues import MAX_NAME, Queue
 from ..aio import in_thread
+from ..django_outbox import transactions
 from ..django_outbox.table import Table
 from ..errors import FairleadError
 from ..lookup import job
@@ -87,6 +88,9 @@ class Backend(BaseTaskBackend):
             self._write_row(self.config.outbox, result, envelope, payload, lock)
         elif self.config.on_commit:
             transaction.on_commit(store, using=self.config.on_commit)
+        elif self.config.on_commit is None and transactions.runs_commit_hooks(DEFAULT_DB_ALIAS):
+            self._keep_trying(partial(self.config.queue_names.require, envelope.queue))  # now, an error can still roll the transaction back
+            transaction.on_commit(store)
         else:
             store()
         return result
@@ -109,21 +113,26 @@ class Backend(BaseTaskBackend):
         return envelope.plan
 
     def _store(self, result: TaskResult, envelope: Envelope, payload: bytes, lock: locks.Lock) -> None:
-        """Publish until the agent has answered or the time is up. The id makes a repeat safe."""
+        def publish() -> None:
+            self.config.queue_names.publish(
+                envelope.queue, payload, level=partial(level_of, envelope.priority) if envelope.priority else None,
+                plan=self._plan_in_queue(envelope), **_job_options(result, envelope, lock),
+            )  # fmt: skip
+
+        self._keep_trying(publish)  # the id makes a repeat safe
+        self._announce(result, envelope)
+
+    def _keep_trying(self, call: Callable[[], None]) -> None:
+        """Make a call until the agent has answered or the time is up."""
         end = time.monotonic() + self.config.enqueue_timeout
         unknown = None
         while True:
             try:
-                self.config.queue_names.publish(
-                    envelope.queue, payload, level=partial(level_of, envelope.priority) if envelope.priority else None,
-                    plan=self._plan_in_queue(envelope), **_job_options(result, envelope, lock),
-                )  # fmt: skip
-                break
+                return call()
             except FairleadError as error:
                 unknown = error if error.code == "outcome_unknown" else unknown
                 if not is_temporary(error) or time.monotonic() >= end or not pause(RETRY_PAUSE):
                     raise (unknown or error) from None  # a later refusal does not prove that nothing was stored
-        self._announce(result, envelope)
 
     def _write_row(self, table: Table, result: TaskResult, envelope: Envelope, payload: bytes, lock: locks.Lock) -> None:
         row = self.config.queue_names.row(

@@ -24,7 +24,7 @@ class Options(NamedTuple):
     tenant: Picker | None
     socket: str | None  #: None has the client look for the agent at each call
     queue_names: Queues
-    on_commit: str  #: the database whose commit an enqueue waits for; "" is none
+    on_commit: str | None  #: the database whose commit an enqueue waits for; "" is none, and None is unset
     enqueue_timeout: float
     lock: Picker | None  #: returns a name, a name and a limit, or None
     plan: Picker | None  #: returns the name of the tenant's plan, or None
@@ -67,7 +67,7 @@ def read(alias: str, given: Any, queues: Iterable[str]) -> Options:
         option("tenant", _picker),
         socket,
         option("queue_names", queue_names),
-        option("on_commit", database_alias),
+        option("on_commit", database_alias) if "on_commit" in given else None,
         option("enqueue_timeout", _timeout),
         option("lock", partial(_picker, example="lock_of")),
         option("plan", partial(_picker, example="plan_of")),

@@ -11,6 +11,7 @@ from django.core.exceptions import ImproperlyConfigured
 from django.db import DEFAULT_DB_ALIAS, connections, transaction
 
 from ..rows import OutboxRow
+from . import transactions
 
 SCHEMA_SETTING = "FAIRLEAD_OUTBOX_SCHEMA"
 SEARCHED_ROWS = 1000  # no index has the ids of jobs, so a lookup reads only the newest rows
@@ -49,7 +50,7 @@ class Table:
     """It uses the calling thread's connection. Its name always has a schema, because an app may change the search path for each tenant."""
 
     def __init__(self, alias: str) -> None:
-        self._alias = alias
+        self.alias = alias
         self._named_schema = getattr(settings, SCHEMA_SETTING, None)
         self._schema = "public" if self._named_schema is None else self._named_schema
         if not isinstance(self._schema, str) or not self._schema or any(character in self._schema for character in '"%'):
@@ -60,13 +61,8 @@ class Table:
         return f"{self._schema}.outbox"
 
     def in_transaction(self) -> bool:
-        """Report whether the app has begun a transaction. Those around a TestCase do not count, because they never commit."""
-        connection = connections[self._alias]
-        if connection.in_atomic_block:
-            blocks = getattr(connection, "atomic_blocks", None)  # older versions of Django lack it
-            return not blocks or not all(getattr(block, "_from_testcase", False) for block in blocks)
-        # After set_autocommit(False). With the setting AUTOCOMMIT off, nothing shows that the app will ever commit.
-        return bool(connection.connection is not None and not connection.autocommit and connection.settings_dict["AUTOCOMMIT"])
+        """Report whether the app has begun a transaction in the table's database."""
+        return transactions.is_open(self.alias)
 
     def insert(self, row: OutboxRow) -> None:
         self._execute(f"insert into {self._name} (queue, tenant, payload, options) values (%s, %s, %s, %s)", *row)
@@ -106,15 +102,15 @@ class Table:
 
     def _schema_of_relay(self) -> str | None:
         """Return where a relay finds the table, which it does by the search path that its session starts with."""
-        with transaction.atomic(self._alias), connections[self._alias].cursor() as cursor:  # django-tenants sets the path for each cursor
+        with transaction.atomic(self.alias), connections[self.alias].cursor() as cursor:  # django-tenants sets the path for each cursor
             cursor.execute("set local search_path to default")
             cursor.execute("select nspname from pg_class c join pg_namespace n on n.oid = c.relnamespace where c.oid = to_regclass('outbox')")
             found = cursor.fetchone()
-            transaction.set_rollback(True, self._alias)  # restores the search path
+            transaction.set_rollback(True, self.alias)  # restores the search path
         return str(found[0]) if found else None
 
     def _execute(self, statement: str, *values: str) -> list[Any]:
         """Run a statement, and return its first column."""
-        with connections[self._alias].cursor() as cursor:
+        with connections[self.alias].cursor() as cursor:
             cursor.execute(statement, values)
             return [row[0] for row in cursor.fetchall()] if cursor.description else []
