@@ -112,3 +112,20 @@ func TestATryThatReportedNoErrorIsRefusedOnceItWasRetried(t *testing.T) {
 		})
 	}
 }
+
+func TestAResumedActiveJobIsRefused(t *testing.T) {
+	harness.Virtually(t, func(t *testing.T) {
+		p := harness.StartPool(t, harness.StartNATS(t), 1, keptPayloads)
+		a := p.At(p.Leader())
+		done := func(progress string) client.JobRef {
+			return client.JobRef{Seq: publishAndAck(a, `{"job_class":"T","job_id":"x",`+progress+`}`)}
+		}
+		for _, progress := range []string{`"continuation":{"completed":["load"]}`, `"continuation":{"completed":[],"current":["load",7]}`, `"cursor_position":0`} {
+			wantNoRerun(t, a, done(progress), "was resumed", "enqueue the job again")
+		}
+		for _, progress := range []string{`"continuation":{"completed":[]}`, `"continuation":{}`, `"cursor_position":null`} {
+			rerun(t, a, done(progress))
+			a.RunNext(api.Settlement{Result: api.Ack})
+		}
+	})
+}

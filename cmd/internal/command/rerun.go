@@ -35,8 +35,8 @@ The copy has the same tenant, id, kind, level, lock, timeout, cost, headers and 
 without steps or attempts, and obeys all limits and pauses. Each call makes another copy. With --id,
 the newest ended job with that id is copied.
 
-The copy of a Celery task continues its chain, and overwrites its result. If a job is refused, the
-others are still copied, and the exit code is 1.`,
+The copy of a Celery task continues its chain, and replaces the results of the task, its chain and
+its callbacks. If a job is refused, the others are still copied, and the exit code is 1.`,
 		Example: `  fairlead rerun exports 1796000000000017
   fairlead rerun exports --id export-17 --key acme
   fairlead jobs exports --state done --since 2h -o json | jq '.jobs[].seq' | xargs fairlead rerun exports`,

@@ -16,7 +16,7 @@ import (
 func (svc *Service) deadLetters(queue string) *repair.Service {
 	def, _ := svc.node.Group.Definition(queue)
 	return &repair.Service{
-		Broker: svc.node.Client, Queue: def, BrokerError: apierror.Broker,
+		Broker: svc.node.Client, Queue: def, Queues: svc.node.Group.Definitions, BrokerError: apierror.Broker,
 		PublishError: func(err error) error { return apierror.Publish(queue, err) },
 		Stored:       func(r broker.Receipt) { svc.publisher.AnnounceStored(queue, r, nil) },
 		Publish: func(ctx context.Context, p broker.Publication) (broker.Receipt, error) {

@@ -163,6 +163,22 @@ def fenced(task, label, inner=False):
         raise task.retry(countdown=0)
 
 
+def read_number(task, name):
+    """Return the number in a file, or do what the file says."""
+    note(name, "start")
+    content = Path(os.environ["SHOP_FOLDER"], name).read_text()
+    if content == "crash":
+        os.kill(os.getpid(), signal.SIGKILL)
+    if content == "requeue" and not task.request.delivery_info.get("redelivered"):
+        task.backend.mark_as_done(task.request.id, "stored by the first attempt")
+        raise Reject("later", requeue=True)
+    return int(content) if content.isdigit() else content
+
+
+read = shared_task(name="read", bind=True)(read_number)
+late_read = shared_task(name="late_read", bind=True, acks_late=True)(read_number)
+
+
 @shared_task(name="total")
 def total(numbers):
     return sum(numbers)

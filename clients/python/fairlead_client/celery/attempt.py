@@ -44,6 +44,7 @@ from kombu.utils.encoding import safe_repr
 
 from .. import stacks
 from ..failure import MAX_REASON, MAX_SUMMARY, cut
+from . import reruns
 from .errors import Unavailable
 from .feed import Job
 from .running import on_behalf_of
@@ -192,6 +193,8 @@ class Attempt:
     def _may_start(self) -> bool:
         """Report whether the task may run. If not, its job is settled."""
         job = self._job
+        if not job.settled and not job.message.revoked_reason:
+            reruns.prepare(job, self._request)
         if job.settled:
             return False
         if job.message.revoked_reason == "cancelled":

@@ -3,6 +3,7 @@ package repair
 import (
 	"context"
 	"encoding/base64"
+	"maps"
 	"slices"
 	"time"
 
@@ -18,21 +19,32 @@ type task struct {
 	id      string
 	tries   int64     // how many tries came before this one
 	expires time.Time // after this time, a Celery worker discards the task
+	resumed bool      // an Active Job that goes on from a step or a cursor
+	celery  bool
+	// callbacks has a task id for each chord that a Celery task belongs to. An id is "" if the agent cannot read it.
+	callbacks []string
 }
 
 func readTask(payload []byte) task {
 	if gjson.GetBytes(payload, "job_class").Exists() {
-		return task{id: gjson.GetBytes(payload, "job_id").Str, tries: gjson.GetBytes(payload, "executions").Int()}
+		job := gjson.ParseBytes(payload)
+		// A continuation keeps its progress in the first two fields, and job-iteration in the third.
+		resumed := job.Get("continuation.completed.0").Exists() || job.Get("continuation.current").IsArray() || job.Get("cursor_position").Type != gjson.Null
+		return task{id: job.Get("job_id").Str, tries: job.Get("executions").Int(), resumed: resumed}
 	}
 	if !gjson.GetBytes(payload, "properties.delivery_info").Exists() { // every envelope of kombu has this
 		return task{}
 	}
-	fields := gjson.GetBytes(payload, "headers")
+	body, _ := base64.StdEncoding.DecodeString(gjson.GetBytes(payload, "body").Str)
+	fields, workflow := gjson.GetBytes(payload, "headers"), gjson.GetBytes(body, "2")
 	if !fields.Get("task").Exists() { // Celery's protocol 1 has its fields in the body
-		body, _ := base64.StdEncoding.DecodeString(gjson.GetBytes(payload, "body").Str)
 		fields = gjson.ParseBytes(body)
+		workflow = fields
 	}
-	t := task{id: fields.Get("id").Str, tries: fields.Get("retries").Int()}
+	t := task{id: fields.Get("id").Str, tries: fields.Get("retries").Int(), celery: true, callbacks: []string{""}}
+	if gjson.ValidBytes(body) { // it may also be pickled or compressed
+		t.callbacks = chordCallbacks(workflow)
+	}
 	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04:05"} { // Celery's default time zone is UTC
 		if expires, err := time.Parse(layout, fields.Get("expires").Str); err == nil {
 			t.expires = expires
@@ -41,14 +53,37 @@ func readTask(payload []byte) task {
 	return t
 }
 
-// checkFramework refuses a job that its framework would discard, or has already retried. A failed try ends as done, and its retry
-// is a later job with the same id.
-func (s *Service) checkFramework(ctx context.Context, job *api.Job, payload []byte) error {
-	own := readTask(payload)
+// markCopy returns the application headers for the copy of a job that has the given ones.
+func (t task) markCopy(original map[string]string) map[string]string {
+	if !t.celery {
+		return original
+	}
+	marked := map[string]string{}
+	maps.Copy(marked, original)
+	marked[api.RerunHeader] = api.RerunChecked
+	if slices.Contains(t.callbacks, "") {
+		marked[api.RerunHeader] = api.RerunUnchecked
+	}
+	return marked
+}
+
+// checkFramework refuses a job whose copy its framework would discard, run only in part, or count twice.
+func (s *Service) checkFramework(ctx context.Context, job *api.Job, own task) error {
 	if !own.expires.IsZero() && time.Now().After(own.expires) {
 		return notRerunnable(job, "it is a Celery task that expired at %s, so a worker would discard it: send the task again from your app",
 			own.expires.UTC().Format(time.RFC3339))
 	}
+	if own.resumed {
+		return notRerunnable(job, "it is an Active Job that was resumed, so a copy would skip its earlier steps: enqueue the job again from your app")
+	}
+	if err := s.checkRetries(ctx, job, own); err != nil {
+		return err
+	}
+	return s.checkChords(ctx, job, own.callbacks)
+}
+
+// checkRetries refuses a job that its framework has retried. A failed try ends as done, and its retry is a later job with the same id.
+func (s *Service) checkRetries(ctx context.Context, job *api.Job, own task) error {
 	if job.ID == "" {
 		return nil
 	}

@@ -28,12 +28,14 @@ func (s *Service) Rerun(ctx context.Context, request api.RerunRequest) (*api.Rer
 		return nil, notRerunnable(job, "it has no payload: %s", why)
 	}
 	p, err := s.copyOf(job, input)
-	if err == nil {
-		err = s.checkFramework(ctx, job, p.Data)
-	}
 	if err != nil {
 		return nil, err
 	}
+	own := readTask(p.Data)
+	if err := s.checkFramework(ctx, job, own); err != nil {
+		return nil, err
+	}
+	p.Headers = own.markCopy(p.Headers)
 	receipt, err := s.Publish(ctx, p)
 	switch {
 	case err != nil:

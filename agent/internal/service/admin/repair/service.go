@@ -27,6 +27,8 @@ const (
 type Service struct {
 	Broker *broker.Client
 	Queue  config.Queue // the queue's current definition
+	// Queues returns the definitions of all queues, in a new slice.
+	Queues func() []config.Queue
 	// Stored is called for each retried job before the operator gets the answer, so that the next pull finds the job.
 	Stored func(broker.Receipt)
 	// Publish stores the copy of a done job like an app's publish, within the same limits. It returns API errors.
