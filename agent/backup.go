@@ -77,12 +77,17 @@ func RestoreBackup(ctx context.Context, cfg *config.Config, dir string, replace 
 			progress("restoring into the store " + string(folder))
 		}
 	}
+	cfg = verified.ForRestore(store.WithFolder(cfg))
 	client, err := connectOnce(ctx, cfg, hclog.NewNullLogger(), nil)
 	if err != nil {
 		return BackupSummary{}, err
 	}
-	defer client.Close()
-	summary, err := backup.New(client.Wire(), client.Streams, store.WithFolder(cfg), progress).Restore(ctx, verified, replace)
+	installation := backup.New(client.Wire(), client.Streams, cfg, progress)
+	summary, err := installation.Restore(ctx, verified, replace)
+	client.Close()
+	if unsynced := installation.SyncStore(); unsynced != nil && err == nil {
+		return BackupSummary{}, fmt.Errorf("%w; the restore is incomplete, so run it again with --replace before you start agents", unsynced)
+	}
 	return summary, adviseOnPermissions(err, "--restore")
 }
 

@@ -103,11 +103,19 @@ func (w *Writer) Finish() error {
 	return errors.Join(w.Add(Entry{}), w.out.Close(), w.compressor.Close())
 }
 
+// Flush ends the current compressed block, so that a reader can decode all entries so far from what has been written.
+func (w *Writer) Flush() error { return w.compressor.Flush() }
+
+// AddState appends the stream's state, with which an archive must begin if a server is to restore it.
+func (w *Writer) AddState(state server.StreamState) error {
+	text, _ := json.Marshal(state) // cannot fail: numbers and times
+	return w.Add(Entry{archive.Header{Name: stateEntry, PayloadSize: int64(len(text))}, text})
+}
+
 // Write writes a whole archive that a server can restore.
 func Write(to io.Writer, state server.StreamState, all Entries) error {
-	text, _ := json.Marshal(state) // cannot fail: numbers and times
 	w := NewWriter(to)
-	if err := w.Add(Entry{archive.Header{Name: stateEntry, PayloadSize: int64(len(text))}, text}); err != nil {
+	if err := w.AddState(state); err != nil {
 		return err
 	}
 	if err := all(w.Add); err != nil {

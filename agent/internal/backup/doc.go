@@ -33,6 +33,10 @@
 // from leading. Each queue's sequences continue at the current time in microseconds, as in a new stream, so no sequence
 // is used twice.
 //
+// A single server syncs each restored message, and gives up on a chunk that takes five seconds. So its chunks are small.
+// An embedded server runs without syncs instead. The restore syncs its store after deleting the bucket, before restoring
+// the bucket, and at the end. Block files would be as quick, but they stay uncompressed, and NATS counts them twice.
+//
 // # Guarantees
 //
 //   - If Create returns no error, every job that was accepted before the backup began either runs after the restore, or

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -38,6 +39,8 @@ const (
 //   - An agent is running.
 //   - NATS is known to refuse the streams, or they do not fit on the disk of an embedded server.
 //   - An existing stream holds jobs, and the replace argument is false.
+//
+// With an embedded server, the caller must stop that server afterwards, and then call [Installation.SyncStore].
 func (in *Installation) Restore(ctx context.Context, b *Verified, replace bool) (Summary, error) {
 	uploads, obsolete, err := in.prepare(ctx, b, replace)
 	if err != nil {
@@ -45,6 +48,9 @@ func (in *Installation) Restore(ctx context.Context, b *Verified, replace bool) 
 	}
 	if err := in.overwrite(ctx, uploads, obsolete); err != nil {
 		return Summary{}, fmt.Errorf("%w; the restore is incomplete, so run it again before you start agents", err)
+	}
+	if in.config.NATS.Embedded == nil && slices.ContainsFunc(uploads, func(u *upload) bool { return u.asBlocks }) {
+		in.report("note: this server has not synced the restored files. Run sync on its host, or keep the backup until the system has written them")
 	}
 	if len(b.Inexact) > 0 {
 		in.report("warning: this backup %s", b.inexactWarning())
@@ -256,10 +262,15 @@ func (in *Installation) overwrite(ctx context.Context, uploads []*upload, obsole
 		if err != nil && !errors.Is(err, wire.ErrStreamMissing) {
 			return fmt.Errorf("stream %s cannot be deleted: %w", name, err)
 		}
+		if name == in.bucketStream() { // after a power cut too, the bucket must be gone before any other stream
+			if err := in.SyncStore(); err != nil {
+				return err
+			}
+		}
 	}
 	for i, u := range uploads {
 		if i == len(uploads)-1 { // once the bucket is there, the restore counts as complete
-			if err := in.setFinalSizes(ctx, uploads[:i]); err != nil {
+			if err := cmp.Or(in.setFinalSizes(ctx, uploads[:i]), in.SyncStore()); err != nil {
 				return err
 			}
 		}

@@ -64,7 +64,7 @@ func (in *Installation) checkDisk(b *Verified, uploads []*upload, replaced []str
 		return nil // the file system gives no figures
 	}
 	for _, s := range replaced {
-		room += diskUsage(filepath.Join(e.StoreDir, "jetstream", "$G", "streams", s.name))
+		room += diskUsage(filepath.Join(streamsDir(e.StoreDir), s.name))
 	}
 	stored, counted := uint64(0), keptSizes
 	for _, u := range uploads {

@@ -2,10 +2,10 @@ package backup
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
-	"io"
 	"slices"
 	"time"
 
@@ -18,6 +18,9 @@ import (
 
 const (
 	chunkBytes = 128 << 10
+	// syncedChunkMessages limits the messages in a chunk if the server syncs each of them. A message after a gap in the
+	// sequences takes two syncs, and all syncs of a chunk must end within stallTimeout. So each may take 150 ms.
+	syncedChunkMessages = 16
 	// loadTimeout is how long the server may take to load a stream after its last chunk.
 	loadTimeout = 30 * time.Minute
 	// stallTimeout is how long the server waits for a chunk before it aborts a restore.
@@ -41,11 +44,36 @@ func (u *upload) state() server.StreamState {
 	return s
 }
 
-func (u *upload) writeTo(w io.Writer) error {
-	if u.asBlocks {
+// writeTo writes the upload's archive. Each flush of w sends a chunk.
+func (u *upload) writeTo(w *bufio.Writer, syncsEach bool) error {
+	switch {
+	case u.asBlocks:
 		return writeBlocks(w, u)
+	case syncsEach:
+		return u.writeSmallChunks(w)
 	}
 	return streamfile.Write(w, u.state(), u.messages)
+}
+
+// writeSmallChunks gives the stream's state a chunk of its own, because creating the stream takes several syncs too.
+func (u *upload) writeSmallChunks(w *bufio.Writer) error {
+	out, added := streamfile.NewWriter(w), 0
+	if err := out.AddState(u.state()); err != nil {
+		return err
+	}
+	err := u.messages(func(e streamfile.Entry) error {
+		if added%syncedChunkMessages == 0 {
+			if err := cmp.Or(out.Flush(), w.Flush()); err != nil {
+				return err
+			}
+		}
+		added++
+		return out.Add(e)
+	})
+	if err != nil {
+		return err
+	}
+	return out.Finish()
 }
 
 // send uploads one stream, which must not exist yet, and waits until its replicas have caught up.
@@ -61,7 +89,7 @@ func (in *Installation) send(ctx context.Context, u *upload) error {
 	}
 	out := &chunkWriter{ctx: ctx, in: in, subject: subject, size: int(min(chunkBytes, in.wire.MaxPayload()))}
 	buffered := bufio.NewWriterSize(out, out.size)
-	if err := u.writeTo(buffered); err != nil {
+	if err := u.writeTo(buffered, in.maySyncEachMessage(u)); err != nil {
 		return err
 	}
 	if err := buffered.Flush(); err != nil {
