@@ -1,10 +1,17 @@
 package agent
 
-import "errors"
+import (
+	"errors"
+
+	"github.com/fairlead/fairlead/agent/broker/streams"
+)
 
 var (
 	// ErrBroker means that NATS cannot be reached or used. The agent was not started, or the setup was not completed.
 	ErrBroker = errors.New("NATS cannot be used")
+	// ErrUnsynced means that an external server confirms writes before they are on disk, and that the configuration does
+	// not allow that. The error also wraps ErrBroker.
+	ErrUnsynced = streams.ErrUnsynced
 	// ErrStopped is returned by [Agent.Start] after the agent was stopped. A stopped agent cannot be started again.
 	ErrStopped = errors.New("the agent has stopped")
 	// ErrReload is returned by [Agent.Reload] if the new configuration needs a restart. Nothing was changed.

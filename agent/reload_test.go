@@ -97,7 +97,7 @@ func changes() map[string]any {
 		"agent.id": "other", "agent.drain_timeout": "7s", "agent.poll_interval": "7s",
 		"nats.url": "nats://b:4222", "nats.embedded.store_dir": "b", "nats.embedded.listen": "127.0.0.1:1", "nats.embedded.sync_interval": "7s",
 		"nats.prefix": "b", "nats.creds": onlyThis("b"), "nats.nkey": onlyThis("b"), "nats.user": "b", "nats.password_file": "b",
-		"nats.domain": "b", "nats.tls.handshake_first": true, "coordination.max_bytes": "7MiB",
+		"nats.domain": "b", "nats.allow_unsynced": true, "nats.tls.handshake_first": true, "coordination.max_bytes": "7MiB",
 		"nats.token_file": onlyThis("b"), "nats.tls.ca": "b", "nats.tls.cert": "b", "nats.tls.key": "b",
 		"listen.socket": "/b", "listen.mode": "0600", "listen.admin_socket": "/b", "listen.probes_http": ":1", "listen.dashboard_http": "",
 		"listen.allow_uids": []any{7}, "listen.allow_gids": []any{7}, "listen.publish_uids": []any{7}, "listen.publish_gids": []any{7},

@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/fairlead/fairlead/agent/broker"
+	"github.com/fairlead/fairlead/agent/broker/streams"
 	"github.com/fairlead/fairlead/agent/group"
 	"github.com/fairlead/fairlead/agent/internal/service/store"
 	"github.com/fairlead/fairlead/config"
@@ -83,6 +84,13 @@ func setUp(ctx context.Context, client *broker.Client, cfg *config.Config, log h
 	if err := client.Streams.EnsureBucket(ctx, cfg.Coordination); err != nil {
 		return fmt.Errorf("%w: %w", ErrBroker, err)
 	}
+	unmeasured, err := checkSyncs(ctx, client, cfg, true)
+	if err != nil {
+		return fmt.Errorf("%w: %w", ErrBroker, err)
+	}
+	if unmeasured != "" {
+		log.Warn(unmeasured)
+	}
 	var errs []error
 	if cfg.Events != nil {
 		errs = append(errs, client.Streams.EnsureEvents(ctx))
@@ -115,7 +123,22 @@ func setUp(ctx context.Context, client *broker.Client, cfg *config.Config, log h
 	return nil
 }
 
-// Check tests whether an agent could run with cfg, without changing anything. It returns problems and warnings as
+// checkSyncs returns [ErrUnsynced] if cfg needs a server that syncs, and NATS is proven not to. With mayCreate, it may use
+// a temporary stream, and returns a warning if even that shows nothing.
+func checkSyncs(ctx context.Context, client *broker.Client, cfg *config.Config, mayCreate bool) (warning string, err error) {
+	if cfg.NATS.Embedded != nil || cfg.NATS.AllowUnsynced || !slices.ContainsFunc(cfg.Queues, config.Queue.IsOnDisk) {
+		return "", nil
+	}
+	switch syncs, err := client.Streams.MeasureSyncs(ctx, func() bool { return mayCreate }); {
+	case syncs == streams.SyncsLater:
+		return "", ErrUnsynced
+	case err != nil && mayCreate:
+		return "it is unknown whether NATS syncs each write, so check that each server has sync_interval: always: " + err.Error(), nil
+	}
+	return "", nil
+}
+
+// Check tests whether an agent could run with cfg. It changes no stream and no record. It returns problems and warnings as
 // sentences for the operator. For example, it warns about an old server, or a queue definition that differs from the
 // one that the agents currently use.
 //
@@ -137,6 +160,9 @@ func Check(ctx context.Context, cfg *config.Config) (problems, warnings []string
 	} else {
 		client.Streams.Follows = !cfg.Coordination.Lead
 		problems = client.CheckAccess(ctx, cfg.Queues)
+		if _, err := checkSyncs(ctx, client, cfg, false); err != nil {
+			problems = append(problems, err.Error())
+		}
 		warnings = append(warnings, definitionWarnings(ctx, client, cfg.Queues)...)
 	}
 	return problems, slices.DeleteFunc(warnings, func(warning string) bool { return warning == "" }), nil

@@ -157,7 +157,7 @@ func (a *Agent) Ready() error {
 		}
 		return errors.New("NATS cannot be reached (set readiness.broker: false to report ready even without NATS)")
 	case !node.IsClosed(a.reconciler.Ready()):
-		return errors.New("the queues are not set up in NATS yet; see the warnings in fairlead status")
+		return cmp.Or(a.reconciler.SyncProblem(), errors.New("the queues are not set up in NATS yet; see the warnings in fairlead status"))
 	}
 	return a.node.Client.Bucket().Blind()
 }

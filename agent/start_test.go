@@ -54,7 +54,7 @@ func shortDir(t *testing.T) string {
 }
 
 func embeddedServer(dir string) string {
-	return "embedded: {store_dir: " + filepath.Join(dir, "store") + "}"
+	return "embedded: {store_dir: " + filepath.Join(dir, "store") + ", sync_interval: 2m}"
 }
 
 // An agent that fails half-way leaves nothing behind: no goroutine, no socket, no lock on the store. The next one starts.
@@ -202,7 +202,7 @@ func TestASetupIsMissing(t *testing.T) {
 		}
 	}
 	outside := *cfg
-	outside.NATS = config.NATS{URLs: []string{a.node.Client.Connection().URL}, Prefix: cfg.NATS.Prefix}
+	outside.NATS = config.NATS{URLs: []string{a.node.Client.Connection().URL}, Prefix: cfg.NATS.Prefix, AllowUnsynced: true}
 	if err := Setup(context.Background(), &outside, hclog.NewNullLogger()); err != nil {
 		t.Fatal(err)
 	}

@@ -62,10 +62,10 @@ capsules: [{name: primary, queues: [orders], concurrency: 20}]
 
 // start starts two agents, of which the first has the server, except in virtual time.
 func (s *storm) start() (clients []*client.Client) {
-	nats := "embedded: {store_dir: " + s.dir + "/store, listen: 127.0.0.1:0}"
+	nats := "embedded: {store_dir: " + s.dir + "/store, sync_interval: 2m, listen: 127.0.0.1:0}"
 	var server *bubble.NATS
 	if bubble.Active() {
-		server, nats = bubble.StartNATS(s.t), "url: nats://in-process"
+		server, nats = bubble.StartNATS(s.t), "allow_unsynced: true, url: nats://in-process"
 	}
 	for _, id := range []string{"a", "b"} {
 		a := New(s.file(nats, id, "", 2, 0), testOptions(server))
@@ -75,7 +75,7 @@ func (s *storm) start() (clients []*client.Client) {
 		s.t.Cleanup(func() { _ = a.Stop(context.Background()) })
 		c := clientOf(s.t, a, a.node.Settings().Listen.Socket)
 		s.agents, clients = append(s.agents, a), append(clients, c)
-		nats = "url: " + a.node.Client.Connection().URL
+		nats = "allow_unsynced: true, url: " + a.node.Client.Connection().URL
 	}
 	return clients
 }
@@ -85,7 +85,7 @@ func (s *storm) change(variant string, revision int) {
 	s.t.Helper()
 	levels := 1 + s.rng.IntN(3)
 	for _, a := range s.agents {
-		cfg := s.file("url: nats://elsewhere:1", a.node.Settings().Agent.ID, variant, levels, revision)
+		cfg := s.file("allow_unsynced: true, url: nats://elsewhere:1", a.node.Settings().Agent.ID, variant, levels, revision)
 		cfg.NATS = a.node.Settings().NATS
 		if err := a.Reload(cfg); err != nil {
 			s.t.Fatal(err)

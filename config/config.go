@@ -61,6 +61,8 @@ type NATS struct {
 	Prefix string `yaml:"prefix" as:"prefix" default:"fl"`
 	// The JetStream domain that stores the queues, for agents behind a leaf node. Absent: the domain of the server at url.
 	Domain string `yaml:"domain" as:"domain"`
+	// Accepts a server that confirms writes before they are on disk, so that a power cut can lose confirmed jobs. Absent: true only if FAIRLEAD_ALLOW_UNSYNCED is 1.
+	AllowUnsynced bool `yaml:"allow_unsynced"`
 	// Path of a credentials file, or env:NAME to read its content from an environment variable.
 	Creds string `yaml:"creds" as:"path" secret:"true"`
 	// Path of an NKey seed file, or env:NAME.
@@ -81,8 +83,8 @@ type Embedded struct {
 	StoreDir string `yaml:"store_dir" as:"folder" default:"./data"`
 	// The address at which other NATS clients can connect. Absent: only the agent itself reaches the server.
 	Listen string `yaml:"listen" as:"address"`
-	// Time between syncs to disk. A power cut can lose writes that were confirmed after the last sync. In production, use `always`, which syncs each write before confirming it.
-	SyncInterval time.Duration `yaml:"sync_interval" as:"sync" default:"2m" range:"1ms 1h"`
+	// With `always`, each write is synced to disk before it is confirmed. With a time between syncs, a power cut can lose the jobs since the last one.
+	SyncInterval time.Duration `yaml:"sync_interval" as:"sync" default:"always" range:"1ms 1h"`
 
 	// Overcommit lets the sizes of streams in memory add up to more than the machine has. [LoadDev] sets it, because the sizes in a
 	// production file are meant for other servers.

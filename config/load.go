@@ -50,7 +50,7 @@ func load(path string, adjust func(*decoder)) (*Config, []Problem, error) {
 		return nil, nil, &Invalid{[]Problem{{path, 1, 1, "", "the file cannot be read: " + err.Error()}}, err}
 	}
 	d := newDecoder(path, len(data), os.LookupEnv)
-	d.exists = exists
+	d.exists, d.allowUnsynced = exists, os.Getenv(allowUnsyncedVariable)
 	adjust(d)
 	c, warnings, err := d.parse(data)
 	if err == nil && c.Agent.ID == "" {
@@ -60,7 +60,8 @@ func load(path string, adjust func(*decoder)) (*Config, []Problem, error) {
 }
 
 // Parse is like Load, but parses data instead of reading a file. file is the name to show in problems. lookup returns
-// the values of variables; if it is nil, no variables are set. Unlike Load, Parse leaves a missing agent.id empty.
+// the values of variables; if it is nil, no variables are set. Unlike Load, Parse leaves a missing agent.id empty,
+// and ignores FAIRLEAD_ALLOW_UNSYNCED.
 func Parse(file string, data []byte, lookup func(string) (string, bool)) (*Config, []Problem, error) {
 	if lookup == nil {
 		lookup = func(string) (string, bool) { return "", false }
@@ -96,12 +97,12 @@ func (d *decoder) parse(data []byte) (*Config, []Problem, error) {
 // Dev returns a configuration for local development that keeps its sockets and all other files in dir.
 // It has an embedded JetStream server in dir/jetstream, and a capsule and a queue that are both named "default". The
 // queue has fair share, and the levels high, medium and low. No TCP port is opened, and each call generates a new
-// agent id.
+// agent id. The server does not sync each write, because the folder is temporary.
 //
 // The paths are not validated. If dir is long, dir/agent.sock can exceed the length limit of a socket path.
 func Dev(dir string) *Config {
 	c, _, err := Parse("the file of a trial run", []byte(`
-nats: {embedded: {}}
+nats: {embedded: {sync_interval: 2m}}
 listen: {probes_http: "", dashboard_http: ""}
 queues: [{name: default, priority_levels: [high, medium, low], fair_share: true}]
 capsules: [{name: default, queues: [default], concurrency: 1024}]

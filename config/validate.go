@@ -16,6 +16,7 @@ func (d *decoder) validate(c *Config) {
 	c.Agent.DrainTimeoutSet = d.isSet("agent.drain_timeout")
 	if d.isSet("nats") && !d.dev {
 		d.checkNATS(&c.NATS)
+		d.checkAllowUnsynced(&c.NATS)
 	}
 	if d.privateDir != "" {
 		d.listenPrivately(&c.Listen)

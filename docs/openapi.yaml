@@ -1641,7 +1641,7 @@ components:
         queues: {type: array, items: {type: string}}
         storage: {enum: [file, memory]}
         replicas: {type: integer, format: int64}
-        at_risk: {enum: [nothing, recent_writes, everything, unknown], description: "in a power cut at all their servers; unknown: it depends on the sync_interval of an outside server"}
+        at_risk: {enum: [nothing, recent_writes, everything, unknown], description: "in a power cut at all their servers; unknown: the syncs of a cluster or an external server could not be measured"}
         sync_interval_seconds: {type: number, description: "the age of the oldest write at risk, if an embedded server syncs at intervals"}
         says: {type: string, description: all of it in a sentence}
     BrokerStatus:

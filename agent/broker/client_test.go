@@ -22,7 +22,7 @@ import (
 // Two agents never write to one store; the next one may when the first has stopped.
 func TestEmbeddedStoreIsLocked(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		cfg := config.NATS{Embedded: &config.Embedded{StoreDir: t.TempDir()}, Prefix: "fl"}
+		cfg := config.NATS{Embedded: &config.Embedded{SyncInterval: time.Minute, StoreDir: t.TempDir()}, Prefix: "fl"}
 		first := connect(t, Options{NATS: cfg})
 		if s := first.Connection(); !s.Connected || !s.Embedded || s.URL != "" || !strings.HasPrefix(s.Server, "fairlead-embedded") {
 			t.Errorf("%+v", s)
@@ -52,7 +52,7 @@ func TestConnectWithoutItsSecret(t *testing.T) {
 // What is stored in the embedded server is there after a restart of the agent.
 func TestEmbeddedRestart(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		cfg := config.NATS{Embedded: &config.Embedded{StoreDir: t.TempDir()}, Prefix: "fl"}
+		cfg := config.NATS{Embedded: &config.Embedded{SyncInterval: time.Minute, StoreDir: t.TempDir()}, Prefix: "fl"}
 		r := rigOf(t, connect(t, Options{NATS: cfg}), definition(nil))
 		first := r.publish(0, "a", "kept")
 		r.settle(r.take(1)[0], queue.Nack, "boom")

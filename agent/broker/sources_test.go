@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/nats-io/nats.go"
@@ -240,7 +241,7 @@ func TestSourcesGoOnAfterARestart(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		dir := t.TempDir()
 		connect := func() *rig {
-			c, err := Connect(testContext(t), Options{NATS: config.NATS{Embedded: &config.Embedded{StoreDir: dir}, Prefix: "fl"}, Bucket: "fairlead", Agent: "test", Logger: hclog.NewNullLogger()})
+			c, err := Connect(testContext(t), Options{NATS: config.NATS{Embedded: &config.Embedded{SyncInterval: time.Minute, StoreDir: dir}, Prefix: "fl"}, Bucket: "fairlead", Agent: "test", Logger: hclog.NewNullLogger()})
 			if err != nil {
 				t.Fatal(err)
 			}

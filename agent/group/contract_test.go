@@ -39,7 +39,7 @@ func openReal(t *testing.T) (a, b Bucket) {
 		c.Bucket().Start()
 		return c
 	}
-	first := connect(config.NATS{Prefix: "fl", Embedded: &config.Embedded{StoreDir: t.TempDir(), Listen: "127.0.0.1:0"}}, "a")
+	first := connect(config.NATS{Prefix: "fl", Embedded: &config.Embedded{SyncInterval: time.Minute, StoreDir: t.TempDir(), Listen: "127.0.0.1:0"}}, "a")
 	url := first.Connection().URL
 	if url == "" {
 		t.Fatal("the embedded server does not listen")

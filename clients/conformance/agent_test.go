@@ -48,7 +48,7 @@ func newAgent(t *testing.T, nats string, queues map[string][2]string, options ..
 	for _, option := range options {
 		option(a)
 	}
-	broker := "embedded: {store_dir: " + dir + "/jetstream}"
+	broker := "embedded: {store_dir: " + dir + "/jetstream, sync_interval: 2m}"
 	if nats != "" {
 		broker = "url: " + nats
 	}
@@ -79,7 +79,7 @@ func newAgent(t *testing.T, nats string, queues map[string][2]string, options ..
 func (a *agent) start() {
 	a.t.Helper()
 	cmd := exec.Command(a.binary, "run", "--config", a.dir+"/fairlead.yaml")
-	cmd.Env = environ(a.socket)
+	cmd.Env = append(environ(a.socket), testbinary.AllowUnsynced)
 	a.Process = testbinary.Start(a.t, "the agent", cmd)
 	ctx, cancel := context.WithTimeout(a.t.Context(), patience)
 	defer cancel()

@@ -25,6 +25,9 @@ config:
   #     storage: {journal_bytes: 1GiB, delayed_bytes: 1GiB, dead_letter_bytes: 256MiB, history_bytes: 256MiB, step_bytes: 256MiB}
   queues: []
 
+# Accepts a NATS without sync_interval: always, on which a power cut can lose confirmed jobs. It applies to agents and setup.
+allowUnsynced: false
+
 # How long workers may take to finish their jobs when their pod stops. It sets drain_timeout, the hook and the grace period.
 drainSeconds: 30
 

@@ -46,7 +46,7 @@ def redis(folder: Path, sync: bool) -> Iterator[Path]:
 def fairlead(folder: Path, sync: bool, binary: str = "fairlead", queues: Path = HERE / "fairlead.yaml") -> Iterator[Path]:
     """Run an agent with an embedded server, and yield its socket. Sync means the same as for Redis."""
     socket, config = folder / "agent.sock", folder / "fairlead.yaml"
-    embedded = {"store_dir": str(folder / "jetstream"), **({"sync_interval": "always"} if sync else {})}
+    embedded = {"store_dir": str(folder / "jetstream"), "sync_interval": "always" if sync else "2m"}
     listen = {"socket": str(socket), "probes_http": "", "dashboard_http": ""}
     config.write_text(f"nats: {json.dumps({'embedded': embedded})}\nlisten: {json.dumps(listen)}\n{queues.read_text()}")
     with server([binary, "run", "--config", str(config)], folder / "log", '"ready"'):

@@ -46,8 +46,8 @@ func TestStatusSaysWhatAnOutsideServerShowsOfItsStreams(t *testing.T) {
 		t.Fatal(err)
 	}
 	a := harness.StartAgent(t, harness.Settings{NATS: server.URL, YAML: "queues: [{name: orders}, {name: hasty}]\n"})
-	harness.Equal(t, "the groups", fmt.Sprint(durabilityGroups(a)), "[[orders] file 1 unknown 0 [hasty] file 1 recent_writes 0]")
-	harness.WantMentions(t, "status", a.MustRun("status"), "with the server's default sync_interval", "persist_mode: async")
+	harness.Equal(t, "the groups", fmt.Sprint(durabilityGroups(a)), "[[orders] file 1 recent_writes 0 [hasty] file 1 recent_writes 0]")
+	harness.WantMentions(t, "status", a.MustRun("status"), "confirms them before they are on disk", "persist_mode: async")
 }
 
 func TestStatusCountsTheReplicasThatAStreamHas(t *testing.T) {

@@ -13,6 +13,9 @@ import (
 // the certificates takes most of Node's start.
 const NoExtraCertificates = "NODE_EXTRA_CA_CERTS="
 
+// AllowUnsynced is an environment entry that lets an agent use the servers of tests, which save the time for syncs.
+const AllowUnsynced = "FAIRLEAD_ALLOW_UNSYNCED=1"
+
 // A Process is a program that a test has started.
 type Process struct {
 	// Stdout and Stderr hold the process's output so far.

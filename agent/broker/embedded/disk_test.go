@@ -24,7 +24,7 @@ const mib = 1 << 20
 func startOnFakeDisk(t *testing.T, free *atomic.Uint64) *Server {
 	t.Helper()
 	measure := func(string) diskSpace { return diskSpace{free: free.Load(), total: 100 << 30} }
-	s, err := startMeasuring(config.Embedded{StoreDir: t.TempDir()}, 0, hclog.NewNullLogger(), measure)
+	s, err := startMeasuring(config.Embedded{SyncInterval: time.Minute, StoreDir: t.TempDir()}, 0, hclog.NewNullLogger(), measure)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -101,7 +101,7 @@ func optionsFor(cfg config.Embedded, maxPayload int64) (*server.Options, error) 
 		MaxPayload:   largest,
 		MaxPending:   max(server.MAX_PENDING_SIZE, 2*int64(largest)),
 		SyncInterval: max(cfg.SyncInterval, 0),
-		SyncAlways:   cfg.SyncInterval == config.SyncAlways,
+		SyncAlways:   cfg.SyncsAlways(),
 
 		JetStreamMaxStore: overcommittedBytes,
 	}

@@ -37,7 +37,7 @@ func connect(t *testing.T, s *Server) *nats.Conn {
 
 // The store belongs to one server at a time, and to the next one when that has stopped, also when it was stopped twice.
 func TestTheStoreIsLocked(t *testing.T) {
-	cfg := config.Embedded{StoreDir: t.TempDir()}
+	cfg := config.Embedded{SyncInterval: time.Minute, StoreDir: t.TempDir()}
 	first := start(t, cfg, 0)
 	if second, err := Start(cfg, 0, hclog.NewNullLogger()); err == nil {
 		second.Stop()
@@ -53,23 +53,23 @@ func TestTheStoreIsLocked(t *testing.T) {
 // An address that is none leaves nothing behind: the store can be used at once.
 func TestAnUnusableAddress(t *testing.T) {
 	dir := t.TempDir()
-	taken := start(t, config.Embedded{StoreDir: t.TempDir(), Listen: "127.0.0.1:0"}, 0)
+	taken := start(t, config.Embedded{SyncInterval: time.Minute, StoreDir: t.TempDir(), Listen: "127.0.0.1:0"}, 0)
 	for _, address := range []string{"nowhere", "127.0.0.1:http", strings.TrimPrefix(taken.URL(), "nats://")} {
-		if s, err := Start(config.Embedded{StoreDir: dir, Listen: address}, 0, hclog.NewNullLogger()); err == nil {
+		if s, err := Start(config.Embedded{SyncInterval: time.Minute, StoreDir: dir, Listen: address}, 0, hclog.NewNullLogger()); err == nil {
 			s.Stop()
 			t.Errorf("listens on %q", address)
 		} else if !strings.Contains(err.Error(), address) {
 			t.Errorf("does not name %q: %v", address, err)
 		}
 	}
-	if s := start(t, config.Embedded{StoreDir: dir}, 0); s.URL() != "" {
+	if s := start(t, config.Embedded{SyncInterval: time.Minute, StoreDir: dir}, 0); s.URL() != "" {
 		t.Errorf("listens on %s, unasked", s.URL())
 	}
 }
 
 // A server that listens gives its address to others; port 0 is a free one.
 func TestItListensForOthers(t *testing.T) {
-	s := start(t, config.Embedded{StoreDir: t.TempDir(), Listen: "127.0.0.1:0"}, 0)
+	s := start(t, config.Embedded{SyncInterval: time.Minute, StoreDir: t.TempDir(), Listen: "127.0.0.1:0"}, 0)
 	nc, err := nats.Connect(s.URL())
 	if err != nil {
 		t.Fatal(err)
@@ -81,7 +81,7 @@ func TestItListensForOthers(t *testing.T) {
 func TestLargestPayload(t *testing.T) {
 	const asked = 20 << 20
 	for want, payload := range map[int64]int64{defaultMaxPayload: 1 << 20, asked + headerRoom: asked} {
-		if got := connect(t, start(t, config.Embedded{StoreDir: t.TempDir()}, payload)).MaxPayload(); got != want {
+		if got := connect(t, start(t, config.Embedded{SyncInterval: time.Minute, StoreDir: t.TempDir()}, payload)).MaxPayload(); got != want {
 			t.Errorf("for payloads of %d bytes it takes %d, want %d", payload, got, want)
 		}
 	}
@@ -89,7 +89,7 @@ func TestLargestPayload(t *testing.T) {
 
 // More than the connection puts down arrives, in order.
 func TestManyWrites(t *testing.T) {
-	s := start(t, config.Embedded{StoreDir: t.TempDir()}, 0)
+	s := start(t, config.Embedded{SyncInterval: time.Minute, StoreDir: t.TempDir()}, 0)
 	to, from := connect(t, s), connect(t, s)
 	const n, size = 3000, 4 << 10 // three times what is put down
 	sub, err := to.SubscribeSync("x")

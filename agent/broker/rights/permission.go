@@ -116,7 +116,7 @@ func (r Right) permission(owner string) Permission {
 // searches the permissions that agents and setup use for these queues, and returns the zero Permission if none of them
 // covers the subject.
 func Wanted(n names.Names, queues []config.Queue, dir Direction, subject string) Permission {
-	setup := append(OfSetup(n, queues), ForScheduleSetup(n, queues)...)
+	setup := slices.Concat(OfSetup(n, queues), ForScheduleSetup(n, queues), ForSyncCheck(n))
 	agent := slices.Concat(OfAgent(n, queues), ForSchedules(n, queues), ForFullStore(n))
 	emitting := ForEmitting(n, &config.Config{Events: new(config.Events)})
 	for i, list := range [][]Permission{agent, setup, BehindLeaf(n, queues), ForFlowControlV2(n), ForTopics(n), ForSources(queues), emitting} {

@@ -165,7 +165,7 @@ func OfBucket(n names.Names, leased bool) Group {
 	bucket := n.Bucket()
 	stream := "KV_" + bucket
 	r := Group{Owner: "bucket " + bucket, Stream: stream, List: []Right{
-		storeRight("$KV."+bucket+".", "sync", "be written"),
+		WriteBucket(n),
 		consumerCall("CREATE", stream, "be watched"),
 		consumerCall("DELETE", stream, "stop being watched"),
 		{Subject: "$JS.FC." + stream + ".>", May: "be watched with flow control", Try: "$JS.FC." + stream + "." + probeName, Silent: true},

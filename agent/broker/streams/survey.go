@@ -122,6 +122,16 @@ func (v *Survey) awaitResult(name string) *surveyResult {
 	return r
 }
 
+// Missing returns those of the queues for which the survey has found neither a job stream nor a journal.
+func (v *Survey) Missing(queues []config.Queue) (missing []config.Queue) {
+	for _, q := range queues {
+		if v.awaitResult(v.s.names.Journal(q.Name)).missing && v.awaitResult(v.s.names.Stream(q.Name)).missing {
+			missing = append(missing, q)
+		}
+	}
+	return missing
+}
+
 // matches reports whether the survey found the stream of plan p with the planned configuration.
 func (v *Survey) matches(p plan) bool {
 	info := v.awaitResult(p.name).info

@@ -21,7 +21,7 @@ const patience = 20 * time.Second
 // connect starts a server and connects to it.
 func connect(t *testing.T, options ...nats.Option) *nats.Conn {
 	t.Helper()
-	s, err := embedded.Start(config.Embedded{StoreDir: t.TempDir()}, 0, hclog.NewNullLogger())
+	s, err := embedded.Start(config.Embedded{SyncInterval: time.Minute, StoreDir: t.TempDir()}, 0, hclog.NewNullLogger())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -25,7 +25,7 @@ import (
 // quickOptions returns options for a run of a moment, with a real server, and with agents in memory that change may change.
 func quickOptions(t *testing.T, run string, change func(*clienttest.Agent)) Options {
 	t.Helper()
-	server, err := embedded.Start(config.Embedded{StoreDir: t.TempDir(), Listen: "127.0.0.1:0"}, 1<<20, hclog.NewNullLogger())
+	server, err := embedded.Start(config.Embedded{SyncInterval: time.Minute, StoreDir: t.TempDir(), Listen: "127.0.0.1:0"}, 1<<20, hclog.NewNullLogger())
 	if err != nil {
 		t.Fatal(err)
 	}

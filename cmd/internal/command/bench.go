@@ -223,6 +223,8 @@ func (a *app) setBenchWorkers(o *bench.Options, baseline, baselineWorker string)
 func (a *app) benchWorker(path string, leadingArgs ...string) bench.Worker {
 	return func(ctx context.Context, args []string, in io.Reader, out io.Writer) error {
 		command := exec.CommandContext(ctx, path, slices.Concat(leadingArgs, args)...)
+		// A benchmark's jobs may be lost. The variable works for a baseline that does not know the setting.
+		command.Env = append(os.Environ(), "FAIRLEAD_ALLOW_UNSYNCED=1")
 		command.Stdin, command.Stdout, command.Stderr, command.SysProcAttr = in, out, a.stderr, worker.ProcAttr()
 		return command.Run()
 	}

@@ -55,7 +55,7 @@ func exitCode(err error) int {
 		return 0
 	case errors.As(err, &exitErr):
 		return exitErr.code
-	case errors.As(err, &invalid), errors.Is(err, tracing.ErrEnvironment), errors.Is(err, credentials.ErrFile):
+	case errors.As(err, &invalid), errors.Is(err, tracing.ErrEnvironment), errors.Is(err, credentials.ErrFile), errors.Is(err, agent.ErrUnsynced):
 		return exitConfig
 	case errors.Is(err, client.ErrNoAgent), errors.Is(err, client.ErrConnectionLost), errors.Is(err, agent.ErrBroker):
 		return exitUnavailable

@@ -57,7 +57,7 @@ NATS.`,
 		}
 		switch {
 		case *setup:
-			list = slices.Concat(rights.OfSetup(n, cfg.Queues), rights.ForScheduleSetup(n, cfg.Queues), rights.ForEmittingSetup(n, cfg))
+			list = slices.Concat(rights.OfSetup(n, cfg.Queues), rights.ForScheduleSetup(n, cfg.Queues), rights.ForEmittingSetup(n, cfg), rights.ForSyncCheck(n))
 		case *backup:
 			list = rights.OfBackup(n, cfg.Queues)
 		case *restore:

@@ -22,7 +22,7 @@ import (
 func embeddedStore(t *testing.T) (folder string, server *embedded.Server) {
 	t.Helper()
 	folder = t.TempDir()
-	server, err := embedded.Start(config.Embedded{StoreDir: folder}, 0, hclog.NewNullLogger())
+	server, err := embedded.Start(config.Embedded{SyncInterval: time.Minute, StoreDir: folder}, 0, hclog.NewNullLogger())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -41,6 +41,9 @@ args: [run, --config, /etc/fairlead/fairlead.yaml{{ if .Values.credentials.setup
 env:
   - name: POD_NAME
     valueFrom: {fieldRef: {fieldPath: metadata.name}}
+  {{- if .Values.allowUnsynced }}
+  - {name: FAIRLEAD_ALLOW_UNSYNCED, value: "1"}
+  {{- end }}
   {{- with .Values.credentials.dashboard }}
   - name: DASHBOARD_PROXY_SECRET
     valueFrom: {secretKeyRef: {name: {{ quote . }}, key: proxy-secret}}

@@ -22,6 +22,9 @@ spec:
           args: [setup, --config, /etc/fairlead/fairlead.yaml]
           env:
             - {name: POD_NAME, value: setup}
+            {{- if .Values.allowUnsynced }}
+            - {name: FAIRLEAD_ALLOW_UNSYNCED, value: "1"}
+            {{- end }}
           resources: {{ toYaml $.Values.resources | nindent 12 }}
           securityContext: {{ include "fairlead.locked" $ | nindent 12 }}
           volumeMounts:

@@ -16,7 +16,7 @@ import (
 const (
 	agentFile = `
 agent: {id: %[1]s}
-nats: {url: "nats://127.0.0.1:%[2]s"}
+nats: {url: "nats://127.0.0.1:%[2]s", allow_unsynced: true}
 listen: {socket: %[3]s/agent.sock, probes_http: "%[4]s", dashboard_http: ""}
 coordination: {lead: %[5]t}
 queues: [%[6]s]

@@ -64,7 +64,7 @@ func freeAddress(t *testing.T) string {
 func newAgent(t *testing.T) *agent {
 	t.Helper()
 	nats := freeAddress(t)
-	a := startAgent(t, "orders-7f9c", fmt.Sprintf("{embedded: {store_dir: %q, listen: %q}}", t.TempDir(), nats))
+	a := startAgent(t, "orders-7f9c", fmt.Sprintf("{embedded: {sync_interval: 2m, store_dir: %q, listen: %q}}", t.TempDir(), nats))
 	a.nats = nats
 	return a
 }

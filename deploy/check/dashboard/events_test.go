@@ -8,7 +8,7 @@ import (
 )
 
 func TestAQueuesPageShowsItsLagBehindEvents(t *testing.T) {
-	a := startAgentWith(t, "orders-7f9c", fmt.Sprintf("{embedded: {store_dir: %q}}", t.TempDir()),
+	a := startAgentWith(t, "orders-7f9c", fmt.Sprintf("{embedded: {sync_interval: 2m, store_dir: %q}}", t.TempDir()),
 		`queues: [{name: audit, limits: {max_messages: 1}, subscribe: ["orders.>", login]}]`)
 	program, _ := binary() // startAgentWith has checked it
 	for range 3 {

@@ -154,7 +154,7 @@ func TestJobsAreExplainedAndCancelled(t *testing.T) {
 // An agent without workers shows what the others deliver, and that a tenant with few but slow jobs holds the workers.
 func TestAWebPodShowsTheWholeQueue(t *testing.T) {
 	a := newAgent(t)
-	web := startAgent(t, "web-1", fmt.Sprintf("{url: %q}", "nats://"+a.nats))
+	web := startAgent(t, "web-1", fmt.Sprintf("{url: %q, allow_unsynced: true}", "nats://"+a.nats))
 	for _, key := range []string{"video", "a", "b", "c", "d", "e", "f", "g", "h"} { // more than there are colours
 		a.publish("orders", key, 1, 500)
 	}

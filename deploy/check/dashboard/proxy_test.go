@@ -107,7 +107,7 @@ func TestBehindNginx(t *testing.T) {
 	address := freeAddress(t)
 	root := "http://" + address + "/fairlead/"
 	settings := fmt.Sprintf("dashboard: {url: %q, user_header: X-Forwarded-User, proxy_secret: %s, operators: [olga]}\n", root, proxySecret)
-	a := startAgentWith(t, "orders-7f9c", fmt.Sprintf("{embedded: {store_dir: %q}}", t.TempDir()), settings+queues)
+	a := startAgentWith(t, "orders-7f9c", fmt.Sprintf("{embedded: {sync_interval: 2m, store_dir: %q}}", t.TempDir()), settings+queues)
 	startNginx(t, address, a)
 	a.batch("reports", `{"data":"the payload","key":"acme/eu","id":"order-17","kind":"mail/send"}`+"\n")
 	a.post(a.takeReport()+"/reject", url.Values{"reason": {"no template"}})

@@ -31,7 +31,7 @@ func (a *agent) putStep(delivery, name, value string) {
 
 // A job's page shows the names and times of its steps, but not their values. A waiting job's page shows its estimates.
 func TestAJobShowsItsStepsAndEstimates(t *testing.T) {
-	a := startAgentWith(t, "reports-1", fmt.Sprintf("{embedded: {store_dir: %q}}", t.TempDir()), queuesWithSteps)
+	a := startAgentWith(t, "reports-1", fmt.Sprintf("{embedded: {sync_interval: 2m, store_dir: %q}}", t.TempDir()), queuesWithSteps)
 	const ended = 20 // the leader estimates no start before it has seen this many jobs end
 	a.publish("reports", "acme", 0, ended+1002)
 	for range ended {
@@ -73,7 +73,7 @@ func TestAJobShowsItsStepsAndEstimates(t *testing.T) {
 
 // The agent keeps only the start of an attempt's latest run, which follows the steps of its earlier runs.
 func TestAnAttemptDoesNotStartAfterItsSteps(t *testing.T) {
-	a := startAgentWith(t, "reports-1", fmt.Sprintf("{embedded: {store_dir: %q}}", t.TempDir()), strings.Replace(queuesWithSteps, "steps: true", "steps: true, history: 1h", 1))
+	a := startAgentWith(t, "reports-1", fmt.Sprintf("{embedded: {sync_interval: 2m, store_dir: %q}}", t.TempDir()), strings.Replace(queuesWithSteps, "steps: true", "steps: true, history: 1h", 1))
 	a.publish("reports", "acme", 0, 1)
 	run := a.takeReport()
 	a.putStep(run, "plan", "1")
@@ -108,7 +108,7 @@ func TestAnAttemptDoesNotStartAfterItsSteps(t *testing.T) {
 
 func TestAPausedJobHasOneNameAndKeepsItsStepsWhenItIsDone(t *testing.T) {
 	const tenant = "customer-3f2504e0-4f89-41d3-9a0c-0305e82c3301"
-	a := startAgentWith(t, "reports-1", fmt.Sprintf("{embedded: {store_dir: %q}}", t.TempDir()), strings.Replace(queuesWithSteps, "steps: true", "steps: true, history: 1h", 1))
+	a := startAgentWith(t, "reports-1", fmt.Sprintf("{embedded: {sync_interval: 2m, store_dir: %q}}", t.TempDir()), strings.Replace(queuesWithSteps, "steps: true", "steps: true, history: 1h", 1))
 	a.publish("reports", tenant, 0, 30)
 	done, sleeping := a.takeReport(), a.takeReport()
 	a.putStep(done, "<i>plan</i>", `"secret"`)

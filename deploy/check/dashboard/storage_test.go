@@ -9,7 +9,7 @@ const queuesWithSharedStorage = `queues: [{name: reports, fair_share: {storage: 
 `
 
 func TestATenantShowsWhatItStores(t *testing.T) {
-	a := startAgentWith(t, "reports-1", fmt.Sprintf("{embedded: {store_dir: %q}}", t.TempDir()), queuesWithSharedStorage)
+	a := startAgentWith(t, "reports-1", fmt.Sprintf("{embedded: {sync_interval: 2m, store_dir: %q}}", t.TempDir()), queuesWithSharedStorage)
 	a.publish("reports", "acme", 0, 9)
 	a.publish("reports", "globex", 0, 3)
 

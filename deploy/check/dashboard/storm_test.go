@@ -49,7 +49,7 @@ func (a *agent) throttledWork(hands int) {
 }
 
 func TestAStormOfSnoozes(t *testing.T) {
-	a := startAgentWith(t, "llm-1", fmt.Sprintf("{embedded: {store_dir: %q}}", t.TempDir()), plannedQueue)
+	a := startAgentWith(t, "llm-1", fmt.Sprintf("{embedded: {sync_interval: 2m, store_dir: %q}}", t.TempDir()), plannedQueue)
 	for key, n := range map[string]int{"acme": 5000, "globex": 400, "initech": 400, "broken": 400, "hobby": 5} {
 		a.batch("llm", strings.Repeat(fmt.Sprintf(`{"data":"x","key":%q,"cost":1500}`+"\n", key), n))
 	}

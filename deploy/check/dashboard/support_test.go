@@ -27,7 +27,7 @@ func (a *agent) run(args ...string) string {
 }
 
 func TestAnOperatorFindsADoneJobAndRunsItAgain(t *testing.T) {
-	a := startAgentWith(t, "reports-1", fmt.Sprintf("{embedded: {store_dir: %q}}", t.TempDir()), queuesForSupport)
+	a := startAgentWith(t, "reports-1", fmt.Sprintf("{embedded: {sync_interval: 2m, store_dir: %q}}", t.TempDir()), queuesForSupport)
 	a.run("publish", "reports", "--key", "acme", "--id", "export-17", "<b>secret</b>")
 	a.run("pull", "reports", "--ack", "--wait", "30s")
 
@@ -63,7 +63,7 @@ func TestAnOperatorFindsADoneJobAndRunsItAgain(t *testing.T) {
 }
 
 func TestAnOperatorPausesASchedule(t *testing.T) {
-	a := startAgentWith(t, "reports-1", fmt.Sprintf("{embedded: {store_dir: %q}}", t.TempDir()), queuesForSupport)
+	a := startAgentWith(t, "reports-1", fmt.Sprintf("{embedded: {sync_interval: 2m, store_dir: %q}}", t.TempDir()), queuesForSupport)
 	b := open(t, a, "light")
 	b.visit(a.link())
 	b.show(a, "/queues/reports/tenant?key=acme")

@@ -24,6 +24,7 @@ func run(m *testing.M) int {
 		return 1
 	}
 	defer os.RemoveAll(dir)
+	os.Setenv("FAIRLEAD_ALLOW_UNSYNCED", "1") // the servers sync, but their stores may be on tmpfs
 	fairlead, natsServer = filepath.Join(dir, "fairlead"), filepath.Join(dir, "nats-server")
 	for file, pkg := range map[string]string{fairlead: "./cmd/agent", natsServer: "github.com/nats-io/nats-server/v2"} {
 		build := exec.Command("go", "build", "-o", file, pkg)

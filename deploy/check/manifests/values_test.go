@@ -126,6 +126,20 @@ func TestOnlyAgentsGetTheProxySecret(t *testing.T) {
 	}
 }
 
+func TestAgentsAndSetupCanBeAllowedAnUnsyncedServer(t *testing.T) {
+	for _, allow := range []bool{false, true} {
+		for _, o := range rendered(t, allPods, map[bool]string{false: "{}", true: "allowUnsynced: true"}[allow]) {
+			if pod := podOf(o); pod != nil {
+				for _, c := range slices.Concat(pod.Spec.InitContainers, pod.Spec.Containers) {
+					if slices.Contains(c.Env, corev1.EnvVar{Name: "FAIRLEAD_ALLOW_UNSYNCED", Value: "1"}) != (allow && c.Name != "worker") {
+						t.Errorf("with allowUnsynced: %t, container %s has the variables %v", allow, c.Name, c.Env)
+					}
+				}
+			}
+		}
+	}
+}
+
 func TestOnlyAgentsGetTheURLOfTheOutbox(t *testing.T) {
 	objects := rendered(t, allPods, "outbox: {secret: orders-db, key: uri}")
 	if file := find[*corev1.ConfigMap](t, objects).Data["fairlead.yaml"]; !strings.Contains(file, "outbox:\n  url: env:OUTBOX_URL") {

@@ -40,7 +40,8 @@ type Settings struct {
 	ID string
 	// NATS lists the servers' URLs, separated by commas. If it is empty, the agent runs an embedded server.
 	NATS string
-	// Embedded holds further settings of an embedded server, such as "sync_interval: always".
+	// Embedded holds further settings of an embedded server, such as "sync_interval: always". Without a sync_interval, the
+	// server saves the time for syncs.
 	Embedded string
 	// YAML is the rest of the configuration file, such as queues and capsules.
 	YAML string
@@ -71,6 +72,9 @@ func Launch(t *testing.T, s Settings) *Agent {
 	t.Helper()
 	if s.Dir == "" {
 		s.Dir = TempDir(t)
+	}
+	if !strings.Contains(s.Embedded, "sync_interval") {
+		s.Embedded = "sync_interval: 2m, " + s.Embedded
 	}
 	broker := "embedded: {store_dir: " + filepath.Join(s.Dir, "jetstream") + ", " + s.Embedded + "}"
 	if s.NATS != "" {

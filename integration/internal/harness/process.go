@@ -49,7 +49,7 @@ func Environment(extra ...string) []string {
 		}
 	}
 	env = append(env, "TMPDIR="+filepath.Dir(Fairlead)) // so that no test finds a developer's dev agent
-	env = append(env, testbinary.NoExtraCertificates)
+	env = append(env, testbinary.NoExtraCertificates, testbinary.AllowUnsynced)
 	return append(env, extra...)
 }
 

@@ -109,7 +109,7 @@ class FairleadQueue:
             listen = {"socket": str(self.sockets[-1]), "admin_socket": str(home / "admin.sock"), "probes_http": "", "dashboard_http": ""}
             sections = {"nats": {"url": url}, "listen": listen, "coordination": {"lead": index == 0}}
             (home / "fairlead.yaml").write_text("".join(f"{key}: {json.dumps(value)}\n" for key, value in sections.items()) + queues)
-            self.processes.append(Process(self.stack, self.folder, name, Command([binary, "run", "--config", home / "fairlead.yaml"])))
+            self.processes.append(Process(self.stack, self.folder, name, Command(["env", "FAIRLEAD_ALLOW_UNSYNCED=1", binary, "run", "--config", home / "fairlead.yaml"])))
             wait_for_text('"ready"', self.processes[-1:], servers)
             run_first_job(self.sockets[-1])
         time.sleep(LEADER_WARM_UP)

@@ -10,8 +10,8 @@ import (
 )
 
 // prepare runs the steps that must come before the streams of defs are set up. It checks that no other JetStream domain
-// uses the subjects of a new queue, and sets up the coordination bucket. If the domain check fails during startup, the
-// error is fatal for the agent.
+// uses the subjects of a new queue, sets up the coordination bucket, and checks that the server syncs. If the domain
+// check fails during startup, the error is fatal for the agent.
 func (r *Reconciler) prepare(ctx context.Context, survey *streams.Survey, defs []config.Queue) error {
 	var added []config.Queue
 	for _, def := range defs {
@@ -27,7 +27,10 @@ func (r *Reconciler) prepare(ctx context.Context, survey *streams.Survey, defs [
 	}
 	r.node.Client.Streams.Expect(defs)
 	r.checkBucketWatch()
-	return r.ensureBucket(ctx)
+	if err := r.ensureBucket(ctx); err != nil {
+		return err
+	}
+	return r.checkSyncs(ctx, survey.Missing(added))
 }
 
 // ensureBucket creates the coordination bucket, or updates it if its settings have changed. If an existing bucket

@@ -47,6 +47,7 @@ type Reconciler struct {
 	reachable chan struct{}    // signalled by Reconnected, read by retry
 	sources   sync.Map         // queue name -> []string, the problems of its source streams
 	refresh   replicaRefresh
+	syncs     syncCheck
 
 	// Only run's goroutine uses these fields.
 	effective  map[string]string   // queue name -> applied definition's hash and capsule count
@@ -71,6 +72,7 @@ func New(n *node.Node, o Options) *Reconciler {
 
 // Start starts the reconciler's goroutines, which run until the node stops. Call it after [node.Node.Join].
 func (r *Reconciler) Start() {
+	r.syncs.connectedAtStart = r.node.Client.Connected()
 	r.takeover = legacy.NewTakeover(takeoverHost{r.node}, r.node.Client.Legacy(), r.node.Log)
 	r.node.Go(func() { r.takeover.Run(r.node.Life) })
 	r.node.Go(r.run)
@@ -128,6 +130,7 @@ func (r *Reconciler) checkStreams() {
 		r.Storage.Review(ctx, def)
 	}
 	r.replaceMemoryStreams()
+	_ = r.checkSyncs(r.node.Life, nil) // it only warns once the agent serves
 	// Only a few sizes are tried, because every agent retries, and a warning can stay for months.
 	const sizesPerCheck = 8
 	_ = r.node.Client.Streams.RetrySizes(ctx, r.node.Group.Definitions(), r.bucketSettings(), sizesPerCheck) // the status has the same warnings
@@ -188,6 +191,9 @@ func (r *Reconciler) retry(what string, step func(context.Context) error) bool {
 // configuration.
 func (r *Reconciler) join(ctx context.Context) error {
 	if err := r.ensureBucket(ctx); err != nil {
+		return err
+	}
+	if err := r.checkSyncs(ctx, nil); err != nil { // before this agent's definitions can take effect
 		return err
 	}
 	r.node.Client.Bucket().Start()

@@ -79,7 +79,7 @@ class World(unittest.TestCase):
         cls.addClassCleanup(redis.kill)
         config = {
             "agent": {"drain_timeout": "1s"},
-            "nats": {"embedded": {"store_dir": str(cls.folder / "store")}},
+            "nats": {"embedded": {"store_dir": str(cls.folder / "store"), "sync_interval": "2m"}},
             "listen": {"socket": cls.socket, "probes_http": "", "dashboard_http": ""},
             "queues": [{"name": name, **QUEUE, **more} for name, more in cls.queues.items()],
             **({"capsules": cls.capsules} if cls.capsules else {}),

@@ -51,7 +51,7 @@ class Case(unittest.TestCase):
         queues = [f"{{name: {name}, {lines}}}" for name, lines in (("default", default), ("shop-mail", mail)) if lines is not None]
         file = self.folder / "fairlead.yaml"
         file.write_text(
-            f"agent: {{id: pod-1}}\nnats: {{embedded: {{store_dir: {self.folder}/data}}}}\n"
+            f"agent: {{id: pod-1}}\nnats: {{embedded: {{store_dir: {self.folder}/data, sync_interval: 2m}}}}\n"
             f"listen: {{socket: {self.folder}/agent.sock, probes_http: '', dashboard_http: ''}}\nqueues: [{', '.join(queues)}]\n{more}"
         )
         process = self.spawn(["fairlead", "run", "--config", file], "agent.log")

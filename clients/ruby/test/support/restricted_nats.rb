@@ -3,6 +3,8 @@
 require "json"
 require_relative "program"
 
+ENV["FAIRLEAD_ALLOW_UNSYNCED"] = "1" # this server does not sync, and older agents do not know the setting
+
 # A NATS server whose only user has the permissions that some release of the agent prints for the queue "default".
 class RestrictedNats
   attr_reader :settings

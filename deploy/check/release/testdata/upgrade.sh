@@ -11,6 +11,9 @@ install_package() {
 	esac
 }
 
+# This machine's disk is a tmpfs, on which a server that syncs looks like one that does not.
+export FAIRLEAD_ALLOW_UNSYNCED=1
+systemctl set-environment FAIRLEAD_ALLOW_UNSYNCED=1
 systemd-run --unit=nats "$PWD/nats-server" -c "$PWD/nats.conf"
 install_package "old.$format"
 install -m 600 agent.creds /etc/fairlead/nats.creds

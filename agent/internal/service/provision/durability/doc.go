@@ -7,5 +7,5 @@
 //
 // # Non-guarantees
 //
-//   - An agent cannot see the sync_interval of an external server, so that risk is reported as unknown.
+//   - A measurement shows only one server, so the risk of a cluster is reported as unknown unless that server fails it.
 package durability

@@ -8,6 +8,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/broker"
+	"github.com/fairlead/fairlead/agent/broker/streams"
 	"github.com/fairlead/fairlead/config"
 )
 
@@ -49,8 +50,9 @@ func (m *Monitor) storageOf(queue string) (broker.Storage, bool) {
 }
 
 // Report returns the risk of data loss in a power cut, with one entry for each set of queues that are stored in the
-// same way. It omits queues whose streams are not cached. embedded is nil for an external server.
-func (m *Monitor) Report(queues []config.Queue, embedded *config.Embedded) []api.Durability {
+// same way. It omits queues whose streams are not cached. embedded is nil for an external server, and syncs then says
+// what was measured.
+func (m *Monitor) Report(queues []config.Queue, embedded *config.Embedded, syncs streams.Syncs) []api.Durability {
 	var groups []api.Durability
 	var kinds []broker.Storage // kinds[i] is the storage of groups[i]
 	for _, def := range queues {
@@ -62,7 +64,7 @@ func (m *Monitor) Report(queues []config.Queue, embedded *config.Embedded) []api
 		if i < 0 {
 			i = len(kinds)
 			kinds = append(kinds, storage)
-			groups = append(groups, durabilityOf(storage, embedded))
+			groups = append(groups, durabilityOf(storage, embedded, syncs))
 		}
 		groups[i].Queues = append(groups[i].Queues, def.Name)
 	}
@@ -71,7 +73,7 @@ func (m *Monitor) Report(queues []config.Queue, embedded *config.Embedded) []api
 
 // durabilityOf describes which data a power cut can lose from a stream with storage s. embedded is nil for an external
 // server.
-func durabilityOf(s broker.Storage, embedded *config.Embedded) api.Durability {
+func durabilityOf(s broker.Storage, embedded *config.Embedded, syncs streams.Syncs) api.Durability {
 	d := api.Durability{Storage: "file", Replicas: s.Replicas}
 	switch {
 	case s.Memory && s.Replicas > 1:
@@ -86,16 +88,19 @@ func durabilityOf(s broker.Storage, embedded *config.Embedded) api.Durability {
 	case s.Async:
 		d.AtRisk = api.RiskRecentWrites
 		d.Says = "a power cut or a crash of the server can lose recent writes, because the stream has persist_mode: async"
+	case syncs == streams.SyncsLater:
+		d.AtRisk = api.RiskRecentWrites
+		d.Says = "a power cut can lose recent writes, because NATS confirms them before they are on disk"
 	case s.Lacking > 0:
 		d.AtRisk = api.RiskUnknown
-		d.Says = fmt.Sprintf("only %d of %d servers can store jobs now. A power cut there can lose recent writes. The risk depends on their sync_interval, which the agent cannot see", s.Replicas-s.Lacking, s.Replicas)
+		d.Says = fmt.Sprintf("only %d of %d servers can store jobs now. A power cut there can lose recent writes. It is unknown whether each has sync_interval: always", s.Replicas-s.Lacking, s.Replicas)
 	case s.Replicas > 1:
 		d.AtRisk = api.RiskUnknown
-		d.Says = fmt.Sprintf("%d servers store each job. A power cut at several of them can lose recent writes. The risk depends on their sync_interval, which the agent cannot see", s.Replicas)
-	case embedded == nil:
+		d.Says = fmt.Sprintf("%d servers store each job. A power cut at several of them can lose recent writes. It is unknown whether each has sync_interval: always", s.Replicas)
+	case embedded == nil && syncs == streams.SyncsUnknown:
 		d.AtRisk = api.RiskUnknown
-		d.Says = `a power cut can lose 2 minutes of writes with the server's default sync_interval, and nothing with "always"; the agent cannot see which value is set`
-	case embedded.SyncInterval == config.SyncAlways:
+		d.Says = "it is unknown whether the server has sync_interval: always. Without it, a power cut can lose recent writes"
+	case embedded == nil || embedded.SyncsAlways():
 		d.AtRisk = api.RiskNothing
 		d.Says = "a power cut loses no confirmed job, because every write is synced"
 	default:
