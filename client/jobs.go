@@ -21,16 +21,47 @@ const jobWait = 5 * time.Minute
 type JobRef struct {
 	Seq uint64 // the sequence that Publish returned; a delayed job has none yet
 	ID  string // if several jobs have this ID, the newest is selected
-	// Key selects the tenant of ID, as in new("acme"). If it is nil, a lookup searches all tenants, but CancelJob
-	// matches only jobs without a tenant.
+	// Key selects the tenant of ID, as in new("acme"). If it is nil, only a job without a tenant matches.
 	Key *string
+	// AnyTenant makes a lookup or a wait search all tenants for ID. Key must then be nil. Calls that change a job refuse it.
+	AnyTenant bool
 }
 
+// errAnyTenant is returned by the calls that change a job, because the same id can belong to unrelated jobs.
+var errAnyTenant = errors.New("client: only lookups take AnyTenant: name the job by Seq, or by ID and Key")
+
 func (r JobRef) check() error {
-	if (r.Seq == 0) == (r.ID == "") || r.Seq != 0 && r.Key != nil {
+	if (r.Seq == 0) == (r.ID == "") || r.Key != nil && (r.Seq != 0 || r.AnyTenant) {
 		return errors.New("client: name a job either by Seq, or by ID and Key")
 	}
 	return nil
+}
+
+// checkForChange is like check, for a call that changes the job.
+func (r JobRef) checkForChange() error {
+	if r.AnyTenant {
+		return errAnyTenant
+	}
+	return r.check()
+}
+
+// tenantFilter returns the key that a lookup sends. Without one, the agent searches all tenants.
+func (r JobRef) tenantFilter() *string {
+	if r.Key == nil && r.ID != "" && !r.AnyTenant {
+		return new("")
+	}
+	return r.Key
+}
+
+// explain adds to an unknown_job error that the lookup has not searched the tenants, if that is so.
+func (r JobRef) explain(err error) error {
+	refusal, ok := errors.AsType[*api.Error](err)
+	if !ok || refusal.Code != api.CodeUnknownJob || r.ID == "" || r.Key != nil || r.AnyTenant {
+		return err
+	}
+	explained := *refusal
+	explained.Message += ". Without a key, only a job without a tenant matches: set Key, or AnyTenant"
+	return &explained
 }
 
 // Job returns a job's state, attempts, progress and output. An *Error with unknown_job means that there is no such job, or that it
@@ -64,7 +95,7 @@ func (c *Client) Wait(ctx context.Context, queue string, ref JobRef) (*api.Job, 
 		return nil, err
 	}
 	if ref.ID != "" {
-		ref.Key = &job.Key
+		ref.Key, ref.AnyTenant = &job.Key, false
 	}
 	for failing := false; !job.State.Ended(); {
 		next, err := c.await(ctx, queue, ref, jobWait)
@@ -103,19 +134,20 @@ func (c *Client) find(ctx context.Context, queue string, ref JobRef, q api.JobQu
 	if ref.Seq != 0 {
 		return get[api.Job](ctx, c, queuePath(queue)+"/jobs/"+strconv.FormatUint(ref.Seq, 10)+"?"+encodeJobQuery(q))
 	}
-	q.ID, q.Key = ref.ID, ref.Key
+	q.ID, q.Key = ref.ID, ref.tenantFilter()
 	list, err := c.Jobs(ctx, queue, q)
 	if err != nil {
 		return nil, err
 	}
 	if len(list.Jobs) == 0 {
 		hint := cmp.Or(list.Note, "check the id and the key")
-		return nil, &api.Error{Code: api.CodeUnknownJob, Message: fmt.Sprintf("queue %s has no job with id %q: %s", queue, ref.ID, hint)}
+		return nil, ref.explain(&api.Error{Code: api.CodeUnknownJob, Message: fmt.Sprintf("queue %s has no job with id %q: %s", queue, ref.ID, hint)})
 	}
 	return &list.Jobs[0], nil
 }
 
-// Jobs returns one page of a queue's jobs. For the next page, pass the response's Next as q.After.
+// Jobs returns one page of a queue's jobs, of all tenants if q.Key is nil. For the next page, pass the response's
+// Next as q.After.
 func (c *Client) Jobs(ctx context.Context, queue string, q api.JobQuery) (*api.JobList, error) {
 	return get[api.JobList](ctx, c, queuePath(queue)+"/jobs?"+encodeJobQuery(q))
 }
@@ -154,7 +186,7 @@ func encodeJobQuery(q api.JobQuery) string {
 // removed, and a running job's context is cancelled. An ID without a Key matches only a job without a tenant. Operators
 // use [Client.Cancel] instead.
 func (c *Client) CancelJob(ctx context.Context, queue string, ref JobRef) (*api.Cancelled, error) {
-	if err := ref.check(); err != nil {
+	if err := ref.checkForChange(); err != nil {
 		return nil, err
 	}
 	body := api.CancelRequest{Seq: ref.Seq, ID: ref.ID, Key: ref.Key}
@@ -167,7 +199,7 @@ func (c *Client) CancelJob(ctx context.Context, queue string, ref JobRef) (*api.
 // Each call makes one copy, so look the id up before you repeat a call whose outcome is unknown. An *Error with
 // not_rerunnable says why the job cannot run again.
 func (c *Client) Rerun(ctx context.Context, queue string, ref JobRef) (*api.Rerun, error) {
-	if err := ref.check(); err != nil {
+	if err := ref.checkForChange(); err != nil {
 		return nil, err
 	}
 	body := api.RerunRequest{Seq: ref.Seq, ID: ref.ID, Key: ref.Key}

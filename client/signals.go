@@ -73,6 +73,8 @@ func (c *Client) Signal(ctx context.Context, queue string, to JobRef, name strin
 		return nil, fmt.Errorf("client: the value of the signal %q cannot be encoded as JSON: %w", name, err)
 	case name == "":
 		return nil, errors.New("client: the signal's name is empty")
+	case to.AnyTenant:
+		return nil, errAnyTenant
 	}
 	query := url.Values{"id": {to.ID}}
 	if to.Seq != 0 {

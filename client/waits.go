@@ -52,12 +52,12 @@ func (c *Client) await(ctx context.Context, queue string, ref JobRef, wait time.
 
 // awaitShared is like await, but always uses the queue's stream.
 func (c *Client) awaitShared(ctx context.Context, queue string, ref JobRef, wait time.Duration) (*api.Job, error) {
-	s, number, answer := c.joinWaitStream(queue, api.JobWait{Seq: ref.Seq, ID: ref.ID, Key: ref.Key, Wait: wait.String()})
+	s, number, answer := c.joinWaitStream(queue, api.JobWait{Seq: ref.Seq, ID: ref.ID, Key: ref.tenantFilter(), Wait: wait.String()})
 	defer c.waits.leave(queue, s, number)
 	select {
 	case waited := <-answer:
 		if waited.Error != nil {
-			return nil, waited.Error
+			return nil, ref.explain(waited.Error)
 		}
 		return waited.Job, nil
 	case <-ctx.Done():

@@ -56,6 +56,7 @@
 // "list QUEUE" prints the state of each job, and "kind QUEUE KIND" the kind of each job that the agent lists for that kind.
 // "lock QUEUE NAME" publishes a batch of one job with that lock and the limit 2, and sets the schedule "tick": each second, unless its job
 // is unfinished, with the limit 3. "locks QUEUE" prints each job's lock, its limit and the holder that it waits for, or 0.
+// "find QUEUE ID" looks the id up in several ways, as tenants_test.go describes.
 // "withdraw QUEUE ID…" publishes a job for each id, cancels it by that id, and prints its state.
 //
 // "publish QUEUE" reads lines of JSON with data_base64, key, priority (a number or a name), id, kind, dedup, lock, lock_limit, delay_ms,

@@ -32,6 +32,7 @@ var fakeCases = []fakeCase{
 	{name: "ids and their options", run: repeatedIDs, attempts: 2, quick: true},
 	{name: "bad options are refused", run: badOptions, attempts: 2, quick: true},
 	{name: "a lookup tells how a job ended", run: endings, attempts: 2, quick: true},
+	{name: "no key means no tenant", run: lookupsWithoutKey, attempts: 2},
 	{name: "steps: resume after a failure", run: resumeAfterFailure, attempts: 2},
 	{name: "steps: too large", run: oversizedSteps, attempts: 2},
 	{name: "steps: duplicate and nested names", run: misusedSteps, attempts: 1},

@@ -39,6 +39,9 @@ func goworker(args []string) error {
 	if args[0] == "locks" {
 		return listLocks(context.Background(), args[1])
 	}
+	if args[0] == "find" {
+		return goFind(args[1], args[2])
+	}
 	if args[0] == "withdraw" {
 		return withdraw(context.Background(), args[1], args[2:])
 	}

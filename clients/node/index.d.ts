@@ -360,17 +360,26 @@ export interface LookupOptions extends CallOptions {
  */
 export type JobRef = number | ({ seq?: number } & Pick<PublishOptions, 'id' | 'key'>);
 
-/**
- * Looks a job up; an id without a key, in every tenant. Rejects with the code `unknown_job` if there is none, or it has ended and is not in the
- * queue's history.
- */
-export function job(queue: string, ref: JobRef, options?: LookupOptions): Promise<Job>;
+/** The `key` with which a lookup searches all tenants. */
+export const ANY_TENANT: unique symbol;
 
-/** Yields a queue's jobs, fetching pages as needed. */
-export function jobs(queue: string, options?: LookupOptions & Pick<PublishOptions, 'id' | 'key' | 'kind'> & { state?: JobState }): AsyncGenerator<Job>;
+/** The tenant to search. `null` and `undefined` mean the jobs without a tenant. */
+export type TenantFilter = PublishOptions['key'] | null | typeof ANY_TENANT;
+
+/** A {@link JobRef} whose key may be {@link ANY_TENANT}. */
+export type LookupRef = number | ({ seq?: number; key?: TenantFilter } & Pick<PublishOptions, 'id'>);
+
+/**
+ * Looks a job up. An id without a key means the job without one. Rejects with the code `unknown_job` if there is none, or it has ended and is
+ * not in the queue's history.
+ */
+export function job(queue: string, ref: LookupRef, options?: LookupOptions): Promise<Job>;
+
+/** Yields a queue's jobs, fetching pages as needed. Without the option `key`, it yields those of all tenants. */
+export function jobs(queue: string, options?: LookupOptions & Pick<PublishOptions, 'id' | 'kind'> & { key?: TenantFilter; state?: JobState }): AsyncGenerator<Job>;
 
 /** Resolves with a job once it has ended, or as it is after `timeout`: check `ended`. A restart of the agent does not end the wait. */
-export function wait(queue: string, ref: JobRef, options?: CallOptions & { timeout?: Duration; signal?: AbortSignal }): Promise<Job>;
+export function wait(queue: string, ref: LookupRef, options?: CallOptions & { timeout?: Duration; signal?: AbortSignal }): Promise<Job>;
 
 /** The agent's answer to a signal. */
 export interface Signalled {
@@ -438,7 +447,7 @@ export interface JobDefinition<In = unknown, Out = unknown, ParsedIn = Stored<In
    * Waits for a job as {@link wait} does, and resolves with its output. The queue needs a history. It can also reject with the code
    * `wait_timeout`, `job_failed` or `invalid_output`.
    */
-  readonly result: (ref: JobRef, options?: CallOptions & { timeout?: Duration; signal?: AbortSignal }) => Promise<ParsedOut>;
+  readonly result: (ref: LookupRef, options?: CallOptions & { timeout?: Duration; signal?: AbortSignal }) => Promise<ParsedOut>;
   /** Calls {@link signal} for this definition's queue. */
   readonly signal: (name: string, value: unknown, to: number | (JobRef & CallOptions)) => Promise<Signalled>;
 }
@@ -518,7 +527,7 @@ export function schedule(queue: string, name: string, data: unknown, options: Sc
 export function unschedule(queue: string, name: string, options?: CallOptions & Pick<PublishOptions, 'key'>): Promise<boolean>;
 
 /** Lists the schedules of a queue or of one tenant, including those of the configuration file. It fetches pages as needed. */
-export function schedules(queue: string, options?: CallOptions & Pick<PublishOptions, 'key'>): AsyncGenerator<Schedule, void>;
+export function schedules(queue: string, options?: CallOptions & { key?: TenantFilter }): AsyncGenerator<Schedule, void>;
 
 /** Sends data, as {@link publish} takes it, to whoever subscribes to a topic at this moment, at any agent. Nothing is stored. */
 export function broadcast(topic: string, data: unknown, options?: CallOptions & Pick<PublishOptions, 'contentType'>): Promise<void>;

@@ -10,6 +10,7 @@ const { outboxRow } = require('./lib/rows.js');
 const { schedule, schedules, unschedule } = require('./lib/schedules.js');
 const { signal } = require('./lib/signalling.js');
 const { broadcast, subscribe } = require('./lib/topics.js');
+const { ANY_TENANT } = require('./lib/values.js');
 const { work } = require('./lib/work.js');
 
-module.exports = { defineJob, publish, publishBatch, outboxRow, emit, work, job, jobs, wait, signal, cancel, purge, broadcast, subscribe, schedule, schedules, unschedule, setPlan, Reject, RetryAfter, Snooze, FairleadError };
+module.exports = { defineJob, publish, publishBatch, outboxRow, emit, work, job, jobs, wait, signal, cancel, purge, broadcast, subscribe, schedule, schedules, unschedule, setPlan, ANY_TENANT, Reject, RetryAfter, Snooze, FairleadError };

@@ -3,7 +3,7 @@ import { AsyncLocalStorage } from 'node:async_hooks';
 import { existsSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { cancel, defineJob, emit, job, jobs, publish, publishBatch, schedule, signal as sendSignal, Reject, RetryAfter, Snooze, wait, work } from 'fairlead';
+import { ANY_TENANT, cancel, defineJob, emit, job, jobs, publish, publishBatch, schedule, signal as sendSignal, Reject, RetryAfter, Snooze, wait, work } from 'fairlead';
 
 const say = (line) => process.stdout.write(`${JSON.stringify(line)}\n`);
 let handled = 0;
@@ -173,6 +173,20 @@ if (command === 'work') {
   await schedule(name, 'tick', '', { every: 1000, dedup: 'unfinished', lock: process.argv[4], lockLimit: 3 });
 } else if (command === 'locks') {
   for await (const { lock, lockLimit, heldBack } of jobs(name)) console.log(`${lock} ${lockLimit} ${heldBack?.holder ?? 0}`);
+} else if (command === 'find') {
+  const id = process.argv[4];
+  const keysOf = (found) => found.map(({ key }) => key || '-').sort().join() || 'none';
+  const unknown = (error) => (error.code === 'unknown_job' && error.message.split('without a tenant').length === 2 ? 'unknown' : error);
+  const list = async (options) => {
+    const found = [];
+    for await (const one of jobs(name, options)) found.push(one);
+    return keysOf(found);
+  };
+  const calls = { job: (ref) => job(name, ref).then((one) => keysOf([one]), unknown), wait: (ref) => wait(name, ref).then((one) => keysOf([one]), unknown), jobs: list };
+  for (const [verb, call] of Object.entries(calls)) {
+    const nulls = new Set([await call({ id, key: null }), await call({ id, key: undefined })]);
+    console.log(verb, await call({ id }), [...nulls].join('/'), await call({ id, key: ANY_TENANT }));
+  }
 } else if (command === 'withdraw') {
   for (const id of process.argv.slice(4)) {
     await publish(name, '', { id });

@@ -4,7 +4,7 @@ const { performance, sleep } = require('./clock.js');
 const { FairleadError } = require('./errors.js');
 const { call, outage } = require('./outages.js');
 const { call: callOnce, duration, pathOf, pools, queuePath } = require('./socket.js');
-const { bytesOf, milliseconds, refuseOptions, text, trimId } = require('./values.js');
+const { ANY_TENANT, bytesOf, listFilter, milliseconds, refuseOptions, tenantFilter, text, trimId } = require('./values.js');
 const { ask } = require('./waits.js');
 
 /** @typedef {import('../index.js').Job} Job */
@@ -14,18 +14,20 @@ const { ask } = require('./waits.js');
 const ENDED = new Set(['done', 'dead', 'cancelled', 'expired', 'evicted', 'purged', 'replaced']);
 const LONGEST_REQUEST = 45_000; // ms: less than a connection's patience
 const SHORTEST_ROUND = 500; // ms between requests that come back early
+const NO_KEY = "Without a key, only a job without a tenant matches: pass the tenant's key, or ANY_TENANT";
 
 /** @type {typeof import('../index.js').job} */
 async function job(queue, ref, { payload, socket, ...unknown } = {}) {
   refuseOptions('job', unknown);
-  const named = reference(queue, ref);
+  const named = lookupReference(queue, ref);
   return matching(named, readJob(await lookUp(queue, { ...selector(named), ...given({ payload: payload || undefined }) }, { socket })));
 }
 
 /** @type {typeof import('../index.js').jobs} */
-async function* jobs(queue, { state, key, id, kind, payload, socket, ...unknown } = {}) {
+async function* jobs(queue, options = {}) {
+  const { state, key: _, id, kind, payload, socket, ...unknown } = options;
   refuseOptions('jobs', unknown);
-  const query = given({ state, key, id, kind, payload: payload || undefined });
+  const query = { ...given({ state, id, kind, payload: payload || undefined }), ...listFilter(options) };
   do {
     const page = await get(queue, query, { socket });
     yield* page.jobs.map(readJob);
@@ -38,7 +40,7 @@ async function wait(queue, ref, { timeout, signal, socket, ...unknown } = {}) {
   refuseOptions('wait', unknown);
   const end = performance.now() + milliseconds(timeout ?? Infinity);
   if (Number.isNaN(end)) throw new TypeError(`timeout is ${timeout}: write milliseconds, or text such as '5m'`);
-  let named = reference(queue, ref);
+  let named = lookupReference(queue, ref);
   /** @type {Job | undefined} */
   let found;
   let failure;
@@ -51,9 +53,10 @@ async function wait(queue, ref, { timeout, signal, socket, ...unknown } = {}) {
     const round = first ? query : { ...query, wait: duration(Math.max(Math.min(end - asked, LONGEST_REQUEST), 0)) };
     try {
       found = matching(named, readJob(await ask(queue, round, { socket, signal }, () => lookUp(queue, round, { socket, signal, send: callOnce }))));
-      if (first) named = selector(reference(queue, found));
+      if (first) named = selector(lookupReference(queue, found));
       failure = undefined;
     } catch (error) {
+      if (first && error instanceof FairleadError && error.code === 'unknown_job') throw explained(error, query);
       if (!(error instanceof FairleadError) || signal?.aborted || error.code === 'forbidden' || Number(error.status) < 500) throw error;
       if (first && error.code !== 'overloaded' && !await outlasts(error)) throw error;
       if (!failure) console.error(`fairlead: ${error.message}; still waiting for job ${query.seq ?? query.id} of ${queue}`);
@@ -110,6 +113,22 @@ function reference(queue, ref) {
 }
 
 /**
+ * Like `reference`, but always says in which tenants to search for an id, because the agent's default is all of them.
+ * @type {(queue: string, ref: import('../index.js').LookupRef) => Query}
+ */
+function lookupReference(queue, ref) {
+  const { key, ...rest } = Object(ref);
+  const named = reference(queue, key === ANY_TENANT ? rest : /** @type {import('../index.js').JobRef} */ (ref));
+  return named.seq ? named : { ...named, ...tenantFilter(key) };
+}
+
+/**
+ * Adds to an `unknown_job` that the lookup has not searched the tenants, if that is so.
+ * @type {(error: FairleadError, query: Query) => FairleadError}
+ */
+const explained = (error, { key }) => (key === '' && !error.message.includes(NO_KEY) ? unknownJob(`${error.message}. ${NO_KEY}`) : error);
+
+/**
  * Returns the members of a reference that the agent takes in a lookup. `matching` checks the others.
  * @type {(named: Query) => Query}
  */
@@ -140,7 +159,7 @@ async function lookUp(queue, query, route) {
   const answer = await get(queue, query, route);
   const found = query.seq ? answer : answer.jobs[0];
   if (found) return found;
-  throw unknownJob(`no job has the id ${JSON.stringify(query.id)}: ${answer.note ?? 'check the id and the key'}`);
+  throw explained(unknownJob(`no job has the id ${JSON.stringify(query.id)}: ${answer.note ?? 'check the id and the key'}`), query);
 }
 
 /** @type {(answer: any) => Job} */

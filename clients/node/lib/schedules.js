@@ -4,7 +4,7 @@ const { FairleadError } = require('./errors.js');
 const { draft, requestHeaders } = require('./publish.js');
 const { call } = require('./outages.js');
 const { pathOf, pools, queuePath } = require('./socket.js');
-const { refuseOptions, span, text } = require('./values.js');
+const { listFilter, refuseOptions, span, text } = require('./values.js');
 
 /** @type {typeof import('../index.js').schedule} */
 async function schedule(queue, name, data, { cron, timezone, every, socket, ...options } = /** @type {any} */ ({})) {
@@ -30,10 +30,10 @@ async function unschedule(queue, name, { key, socket, ...unknown } = {}) {
 }
 
 /** @type {typeof import('../index.js').schedules} */
-async function* schedules(queue, { key, socket, ...unknown } = {}) {
+async function* schedules(queue, options = {}) {
+  const { key: _, socket, ...unknown } = options;
   refuseOptions('schedules', unknown);
-  /** @type {Record<string, string>} */
-  const query = given(key) ? { key: text(key, 'key') } : {};
+  const query = listFilter(options);
   do {
     const page = JSON.parse(await call(pathOf(socket), { pool: pools.publish, path: `${queuePath(queue)}/schedules?${new URLSearchParams(query)}` }));
     yield* page.schedules.map(readSchedule);

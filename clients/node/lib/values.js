@@ -1,6 +1,9 @@
 'use strict';
 // JavaScript values as the agent reads them. Text passes through, so that the agent's parsers decide what it means.
 const { builtin } = require('./builtin.js');
+
+/** The key with which a lookup searches all tenants. No input from a user can turn into it. */
+const ANY_TENANT = Symbol.for('fairlead.ANY_TENANT');
 const { inspect } = builtin('node:util');
 
 const MAX_COST = 1e9;
@@ -33,12 +36,25 @@ function milliseconds(value) {
 
 /** @type {(value: unknown, option: string) => string} */
 function text(value, option) {
+  if (value === ANY_TENANT) throw new TypeError(`${option} is ANY_TENANT, which only lookups and lists take as their key: write a string or a number`);
   const written = String(value);
   // All such values would be one tenant, or duplicates of each other.
   const meaningless = Number.isNaN(value) || (typeof value === 'object' && written.startsWith('[object '));
   if (meaningless) throw new TypeError(`${option} is ${inspect(value)}: write a string or a number`);
   return written;
 }
+
+/**
+ * Returns the parameters that limit a lookup or a list to a tenant. Null or undefined, as from a user who has no tenant, must not match all.
+ * @type {(key: unknown) => Record<string, string>}
+ */
+const tenantFilter = (key) => (key === ANY_TENANT ? {} : { key: text(key ?? '', 'key') });
+
+/**
+ * Returns the tenant filter of a list's options. Only a list without the option `key` has all tenants.
+ * @type {(options: { key?: unknown }) => Record<string, string>}
+ */
+const listFilter = (options) => ('key' in options ? tenantFilter(options.key) : {});
 
 /** @type {(value: unknown, option: string) => string} */
 function span(value, option) {
@@ -138,4 +154,4 @@ function wholeCost(name, cost) {
   throw new RangeError(`${name} is ${inspect(cost)}: write a number from 0 to ${MAX_COST}`);
 }
 
-module.exports = { MAX_COST, bytesOf, metadata, milliseconds, refuseOptions, span, text, trimId, wholeCost };
+module.exports = { ANY_TENANT, listFilter, tenantFilter, MAX_COST, bytesOf, metadata, milliseconds, refuseOptions, span, text, trimId, wholeCost };

@@ -385,6 +385,26 @@ async def crowd(where, callers, in_threads):
     say(event="stopped", handled=sum(job.output == id for job, id in zip(await waits, ids)))
 
 
+def find(queue, id):
+    def keys_of(jobs):
+        return ",".join(sorted(job.key or "-" for job in jobs)) or "none"
+
+    def one(call, **key):
+        try:
+            return keys_of([call(queue, id=id, **key)])
+        except fairlead_client.FairleadError as error:
+            return "unknown" if error.code == "unknown_job" and str(error).count("without a tenant") == 1 else error
+
+    def wait(*args, **options):
+        in_loop = id == "may"  # each form gets one of the case's ids
+        return asyncio.run(fairlead_client.wait_async(*args, **options)) if in_loop else fairlead_client.wait(*args, **options)
+
+    keys = [{}, {"key": None}, {"key": fairlead_client.ANY_TENANT}]
+    print("job", *(one(fairlead_client.job, **key) for key in keys))
+    print("wait", *(one(wait, **key) for key in keys))
+    print("jobs", *(keys_of(fairlead_client.jobs(queue, id=id, **key)) for key in keys))
+
+
 if __name__ == "__main__":
     command, name, *rest = sys.argv[1:]
     if command == "publish":
@@ -399,6 +419,8 @@ if __name__ == "__main__":
     elif command == "locks":
         for job in fairlead_client.jobs(name):
             print(job.lock, job.lock_limit, (job.held_back or {}).get("holder", 0))
+    elif command == "find":
+        find(name, rest[0])
     elif command == "withdraw":
         for id in rest:
             publish(name, id=id)

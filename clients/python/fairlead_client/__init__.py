@@ -37,6 +37,7 @@ from .scheduling import Schedule, schedule, schedules, unschedule
 from .signalling import Signalled
 from .signalling import signal as signal  # not in __all__, because "import *" would hide the standard module
 from .topics import Broadcast, Subscription, broadcast, subscribe
+from .values import ANY_TENANT
 from .worker import Worker, run, run_async, work
 
 __version__ = "1.3.0"
@@ -51,4 +52,5 @@ __all__ = [
     "Paused", "Step", "set_plan", "set_plan_async",
     "AwaitedSignal", "Signalled", "signal_async",
     "OutboxRow", "outbox_row",
+    "ANY_TENANT",
 ]  # fmt: skip

@@ -21,7 +21,7 @@ from .publishing import publish
 from .scheduling import schedule, unschedule
 from .signalling import signal
 from .topics import broadcast
-from .values import Name
+from .values import AnyTenant, Name
 from .waits import waits_of
 
 if TYPE_CHECKING:
@@ -78,7 +78,7 @@ async def wait_async(
     seq: int | None = None,
     *,
     id: Name | None = None,
-    key: Name | None = None,
+    key: Name | AnyTenant | None = None,
     timeout: Duration | None = None,
     socket: str | None = None,
 ) -> Job:

@@ -22,7 +22,7 @@ from .rows import OutboxRow, outbox_row
 from .scheduling import Schedule, schedule
 from .schemas import Schema
 from .signalling import Signalled, signal
-from .values import Name
+from .values import AnyTenant, Name
 
 In = TypeVar("In")
 Out = TypeVar("Out")
@@ -114,7 +114,13 @@ class JobDefinition(Generic[In, Out]):
         return handler
 
     def result(
-        self, seq: int | None = None, *, id: Name | None = None, key: Name | None = None, timeout: Duration | None = None, socket: str | None = None
+        self,
+        seq: int | None = None,
+        *,
+        id: Name | None = None,
+        key: Name | AnyTenant | None = None,
+        timeout: Duration | None = None,
+        socket: str | None = None,
     ) -> Out:
         """Wait for a job as :func:`wait` does, and return its output. The queue needs a history.
 
@@ -123,7 +129,13 @@ class JobDefinition(Generic[In, Out]):
         return self._read_output(wait(self.queue, seq, id=id, key=key, timeout=timeout, socket=socket))
 
     async def result_async(
-        self, seq: int | None = None, *, id: Name | None = None, key: Name | None = None, timeout: Duration | None = None, socket: str | None = None
+        self,
+        seq: int | None = None,
+        *,
+        id: Name | None = None,
+        key: Name | AnyTenant | None = None,
+        timeout: Duration | None = None,
+        socket: str | None = None,
     ) -> Out:
         """Like :meth:`result`, for asyncio."""
         return self._read_output(await wait_async(self.queue, seq, id=id, key=key, timeout=timeout, socket=socket))

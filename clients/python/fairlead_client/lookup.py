@@ -17,7 +17,7 @@ from .connection import configured, queue_path, shared
 from .errors import Duration, FairleadError, seconds, spelled
 from .messages import moment
 from .outages import Outage
-from .values import Name, text
+from .values import ANY_TENANT, AnyTenant, Name, tenant_filter, text
 from .waits import waits_of
 
 log = logging.getLogger("fairlead_client")
@@ -25,6 +25,7 @@ log = logging.getLogger("fairlead_client")
 ENDED = frozenset({"done", "dead", "cancelled", "expired", "evicted", "purged", "replaced"})
 LONGEST_REQUEST = 45.0  # seconds: less than a connection's patience
 SHORTEST_ROUND = 0.5  # seconds between requests that come back early
+NO_KEY = "Without a key, only a job without a tenant matches: pass the tenant's key, or key=ANY_TENANT"
 
 
 @dataclass(frozen=True)
@@ -104,14 +105,15 @@ class Job:
 
 
 def job(
-    queue: str, seq: int | None = None, *, id: Name | None = None, key: Name | None = None, payload: bool = False, socket: str | None = None
+    queue: str, seq: int | None = None, *, id: Name | None = None, key: Name | AnyTenant | None = None, payload: bool = False, socket: str | None = None
 ) -> Job:
-    """Return the job with this ``seq``, or the newest with this ``id``: the tenant ``key``'s, or without a key any tenant's.
+    """Return the job with this ``seq``, or the newest with this ``id`` of the tenant ``key``.
 
+    An ``id`` without a ``key`` means the job that has no key. ``key=ANY_TENANT`` searches all tenants.
     ``payload=True`` also fetches the ``data``, ``content_type``, ``headers`` and step values of a job that is unfinished or dead.
     Raises :class:`FairleadError` with the code ``unknown_job`` if there is none, or it has ended and is not in the queue's history.
     """
-    reference = _reference(seq, id, key)
+    reference = _lookup_reference(seq, id, key)
     return _one(shared(socket).call("GET", _path(queue, {**reference, **_given(payload="true" if payload else None)})), reference)
 
 
@@ -119,14 +121,14 @@ def jobs(
     queue: str,
     *,
     state: str | None = None,
-    key: Name | None = None,
+    key: Name | AnyTenant | None = ANY_TENANT,
     id: Name | None = None,
     kind: str | None = None,
     payload: bool = False,
     socket: str | None = None,
 ) -> Iterator[Job]:
-    """Yield a queue's jobs, fetching pages as needed. ``payload`` is as for :func:`job`."""
-    query = _given(state=state, key=key, id=id, kind=kind, payload="true" if payload else None)
+    """Yield a queue's jobs, fetching pages as needed. ``key=None`` means the jobs that have no key. ``payload`` is as for :func:`job`."""
+    query = {**_given(state=state, id=id, kind=kind, payload="true" if payload else None), **tenant_filter(key)}
     while True:
         page = parse(shared(socket).call("GET", _path(queue, query)))
         yield from map(_job, page["jobs"])
@@ -140,7 +142,7 @@ def wait(
     seq: int | None = None,
     *,
     id: Name | None = None,
-    key: Name | None = None,
+    key: Name | AnyTenant | None = None,
     timeout: Duration | None = None,
     socket: str | None = None,
 ) -> Job:
@@ -177,10 +179,10 @@ def purge(queue: str, *, socket: str | None = None) -> int:
 class Waiting:
     """The decisions of one wait, shared by its blocking and its asyncio form."""
 
-    def __init__(self, queue: str, seq: int | None, id: Name | None, key: Name | None, timeout: Duration | None, socket: str | None) -> None:
+    def __init__(self, queue: str, seq: int | None, id: Name | None, key: Name | AnyTenant | None, timeout: Duration | None, socket: str | None) -> None:
         self.job: Job | None = None  #: as it was seen last
         self._queue = queue
-        self._reference = _reference(seq, id, key)
+        self._reference = _lookup_reference(seq, id, key)
         self._query: dict[str, Any] = {}
         self._next_round = time.monotonic()
         self._end = math.inf if timeout is None else self._next_round + seconds(timeout)
@@ -216,6 +218,8 @@ class Waiting:
         self.job, self._error = found, None
 
     def failed(self, error: FairleadError) -> None:
+        if error.code == "unknown_job" and self.job is None and self._reference.get("key") == "" and NO_KEY not in error.message:
+            raise FairleadError(error.code, f"{error.message}. {NO_KEY}", status=error.status) from None  # the answer of a shared connection
         if error.code == "forbidden" or 400 <= error.status < 500 or self.job is None and error.code != "overloaded" and not self._outage.outlasts(error):
             raise error
         if self._error is None:
@@ -247,6 +251,12 @@ def _reference(seq: int | None, id: Name | None, key: Name | None) -> dict[str, 
     return {"seq": int(seq)}
 
 
+def _lookup_reference(seq: int | None, id: Name | None, key: Name | AnyTenant | None) -> dict[str, Any]:
+    """Like :func:`_reference`, but always say which tenants to search, because the agent's default is all of them."""
+    reference = _reference(seq, id, None if isinstance(key, AnyTenant) else key)
+    return reference if "seq" in reference else {**reference, **tenant_filter(key)}
+
+
 def _path(queue: str, query: dict[str, Any]) -> str:
     rest = dict(query)
     seq = f"/{rest.pop('seq')}" if "seq" in rest else ""
@@ -259,6 +269,8 @@ def _one(body: bytes, reference: dict[str, Any]) -> Job:
         return _job(answer)
     if not answer["jobs"]:
         hint = answer.get("note", "check the id and the key")
+        if reference.get("key") == "":
+            hint = f"{hint}. {NO_KEY}"
         raise FairleadError("unknown_job", f"no job has the id {reference['id']!r}: {hint}", status=404)
     return _job(answer["jobs"][0])
 

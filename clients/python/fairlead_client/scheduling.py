@@ -13,7 +13,7 @@ from .connection import queue_path, shared
 from .errors import Duration, FairleadError
 from .messages import moment
 from .publishing import request_headers
-from .values import Name, Payload, draft, duration_text, text
+from .values import ANY_TENANT, AnyTenant, Name, Payload, draft, duration_text, tenant_filter, text
 
 
 @dataclass(frozen=True)
@@ -78,9 +78,12 @@ def unschedule(queue: str, name: Name, *, key: Name | None = "", socket: str | N
     return True
 
 
-def schedules(queue: str, *, key: Name | None = None, socket: str | None = None) -> Iterator[Schedule]:
-    """Yield the schedules of a queue or of one tenant, including those of the configuration file. It fetches pages as needed."""
-    query = {} if key is None else {"key": text("key", key)}
+def schedules(queue: str, *, key: Name | AnyTenant | None = ANY_TENANT, socket: str | None = None) -> Iterator[Schedule]:
+    """Yield the schedules of a queue or of one tenant, including those of the configuration file. It fetches pages as needed.
+
+    ``key=None`` means the schedules that have no key.
+    """
+    query = tenant_filter(key)
     while True:
         page = parse(shared(socket).call("GET", f"{queue_path(queue)}/schedules?{urlencode(query)}"))
         yield from map(read_schedule, page["schedules"])

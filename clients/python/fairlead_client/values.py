@@ -21,6 +21,17 @@ from .reports import encode
 Name = Union[str, int, UUID, date, PurePath]
 """A key or an id. What is not a string stands for its text."""
 
+
+class AnyTenant:
+    """The type of :data:`ANY_TENANT`."""
+
+    def __repr__(self) -> str:
+        return "ANY_TENANT"
+
+
+ANY_TENANT = AnyTenant()
+"""The ``key`` with which a lookup or a list searches all tenants. No input from a user can turn into it."""
+
 Payload = object
 """Bytes and strings are sent unchanged. Any other value that a step can store is sent as JSON."""
 
@@ -46,6 +57,11 @@ def text(option: str, value: Any) -> str:
     if isinstance(value, bool) or not isinstance(value, (Real, Decimal)) or not math.isfinite(value):
         raise TypeError(f"{option} is {value!r}: use a str or a number")
     return str(math.floor(value) if value == math.floor(value) else value)
+
+
+def tenant_filter(key: Name | AnyTenant | None) -> dict[str, str]:
+    """Return the parameters that limit a lookup or a list to a tenant. None, as from a user who has no tenant, must not match all."""
+    return {} if isinstance(key, AnyTenant) else {"key": "" if key is None else text("key", key)}
 
 
 def _optional(option: str, value: Any) -> str:

@@ -34,16 +34,16 @@ class TestPipelines(unittest.TestCase):
         for name in "ab":
             review.publish(7, id=name, key="acme")
         self.agent.work(Worker("docs", handle))
-        found = job("docs", id="a")
+        found = job("docs", id="a", key="acme")
         self.assertEqual((found.paused, found.steps_cost, found.steps[0].cost, found.waiting_for[0].name), ("signal", 7, 7, "approval"))
         self.assertFalse(asyncio.run(review.signal_async("approval", Answer(False), id="a", key="acme")).duplicate)
         self.assertTrue(self.agent.signal("docs", "approval", seq=found.seq, key="acme").duplicate)
-        self.assertEqual([step.signal for step in job("docs", id="a").steps], [False, True])
+        self.assertEqual([step.signal for step in job("docs", id="a", key="acme").steps], [False, True])
         self.agent.time_out("docs", "approval", id="b", key="acme")
         with self.assertRaisesRegex(FairleadError, "wait_timed_out"):
             signal("docs", "approval", id="b", key="acme")
         self.agent.work(Worker("docs", handle))
-        self.assertEqual([review.result(id=name) for name in "ab"], ["Answer(ok=False)", "None"])
+        self.assertEqual([review.result(id=name, key="acme") for name in "ab"], ["Answer(ok=False)", "None"])
         self.assertEqual(sorted(self.agent.charges), [(1, "acme", "read", 7), (2, "acme", "read", 7)])
 
     def test_a_signal_of_the_wrong_type_rejects_the_job(self):

@@ -269,6 +269,21 @@ def withdraw(queue, id)
   puts Fairlead.job(queue, id:).state
 end
 
+def keys_found
+  yield.map { |job| job.key.to_s.empty? ? "-" : job.key }.sort.join(",").sub(/\A\z/, "none")
+rescue Fairlead::Error => e
+  e.code == "unknown_job" && e.message.scan("without a tenant").one? ? "unknown" : e.message
+end
+
+def find(queue, id)
+  %i[job wait jobs].each do |call|
+    found = [{}, { key: nil }, { key: Fairlead::ANY_TENANT }].map do |key|
+      keys_found { Fairlead.public_send(call, queue, id:, **key).then { |result| call == :jobs ? result.to_a : [result] } }
+    end
+    puts [call, *found].join(" ")
+  end
+end
+
 def list_locks(queue)
   Fairlead.jobs(queue).each { |job| puts "#{job.lock} #{job.lock_limit} #{job.held_back.to_h.fetch("holder", 0)}" }
 end
@@ -292,6 +307,7 @@ def main(command, name, *rest)
   when "kind" then Fairlead.jobs(name, kind: rest.first).each { |job| puts job.kind }
   when "lock" then add_locked(name, rest.first)
   when "locks" then list_locks(name)
+  when "find" then find(name, rest.first)
   when "withdraw" then rest.each { |id| withdraw(name, id) }
   when "crowd" then crowd(name, rest.first.to_i)
   when "follow" then follow(name)

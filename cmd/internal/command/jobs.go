@@ -55,6 +55,7 @@ so it prints a list: {"jobs": […]}.`,
 		if err != nil {
 			return err
 		}
+		ref.AnyTenant = ref.ID != "" && ref.Key == nil
 		list, err := findJobs(a.withDelivery(ctx), c, args[0], ref, jobLookup{wait: *wait, payload: *payload})
 		if err != nil {
 			return err

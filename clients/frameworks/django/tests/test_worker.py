@@ -7,7 +7,7 @@ from harness import QUEUE, Case, backend
 from django.tasks.signals import task_enqueued
 from shop import tasks
 
-from fairlead_client import RetryAfter, cancel, job, jobs, publish
+from fairlead_client import ANY_TENANT, RetryAfter, cancel, job, jobs, publish
 from fairlead_client.connection import shared
 from fairlead_client.django import Backend, acting_for
 
@@ -107,23 +107,23 @@ class TestOrder(Case):
         for parent in (tasks.parent, tasks.aparent):
             with self.subTest(parent.name):
                 children = self.finished(parent.enqueue(account=("acme", 2.5))).return_value
-                self.assertEqual([job("default", id=child).key for child in children], ["acme", "other"])
+                self.assertEqual([job("default", id=child, key=ANY_TENANT).key for child in children], ["acme", "other"])
                 self.finished(tasks.echo.get_result(children[0]))
-                self.assertEqual(job("default", id=children[0]).output["tenant"], ["acme", 2.5])
+                self.assertEqual(job("default", id=children[0], key="acme").output["tenant"], ["acme", 2.5])
         orphans = self.finished(tasks.parent.enqueue()).return_value
-        self.assertEqual(job("default", id=orphans[0]).key, "")
+        self.assertEqual(job("default", id=orphans[0], key=ANY_TENANT).key, "")
 
     def test_a_long_name_gets_a_key_that_children_inherit(self):
         self.agent()
         self.worker()
         result = self.finished(tasks.parent.enqueue(account="株式会社" * 5))
-        self.assertEqual({job("default", id=one).key for one in (result.id, result.return_value[0])}, {"株式会社株式会-9c133edfa1a065df41b7d731bf94a3b4"})
+        self.assertEqual({job("default", id=one, key=ANY_TENANT).key for one in (result.id, result.return_value[0])}, {"株式会社株式会-9c133edfa1a065df41b7d731bf94a3b4"})
 
     def test_a_request_can_name_its_tenant(self):
         self.agent()
         with acting_for(42):
             results = [tasks.echo.enqueue(), asyncio.run(tasks.echo.aenqueue()), tasks.echo.enqueue(account="other")]
-        self.assertEqual([job("default", id=result.id).key for result in [*results, tasks.echo.enqueue()]], ["42", "42", "other", ""])
+        self.assertEqual([job("default", id=result.id, key=ANY_TENANT).key for result in [*results, tasks.echo.enqueue()]], ["42", "42", "other", ""])
 
 
 class TestAroundATask(Case):

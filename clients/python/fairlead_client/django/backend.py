@@ -30,7 +30,7 @@ from ..django_outbox.table import Table
 from ..errors import FairleadError
 from ..lookup import job
 from ..outages import pause
-from ..values import Name
+from ..values import ANY_TENANT, Name
 from . import options, plans, results
 from .checks import check_settings
 from .envelope import Envelope, find_task
@@ -162,7 +162,7 @@ class Backend(BaseTaskBackend):
 
     def _stored_result(self, queue: str, result_id: str) -> TaskResult:
         try:
-            found = job(queue, id=result_id, payload=True, socket=self.config.socket)
+            found = job(queue, id=result_id, key=ANY_TENANT, payload=True, socket=self.config.socket)  # nobody can guess the id
         except FairleadError as error:
             if error.code in ("unknown_job", "unknown_queue"):
                 raise TaskResultDoesNotExist(error.message) from None

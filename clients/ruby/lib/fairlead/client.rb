@@ -45,16 +45,17 @@ module Fairlead
       end
     end
 
-    # Returns the Job with this seq, or the newest with this id: the tenant's, or without a key any tenant's.
+    # Returns the Job with this seq, or the newest of the tenant with this id. An id alone means the job without a key.
+    # The key ANY_TENANT searches all tenants.
     # With +payload+, a job that is unfinished or dead also has its data.
     def job(queue, seq = nil, id: nil, key: nil, payload: false)
-      query = Job.reference(seq, id, key).merge(payload: payload || nil)
-      Job.from(only(pool.call("GET", jobs_path(queue, query)).json, query))
+      query = Job.lookup_reference(seq, id, key).merge(payload: payload || nil)
+      Job.explaining(query) { Job.from(only(pool.call("GET", jobs_path(queue, query)).json, query)) }
     end
 
-    # Returns an enumerator of a queue's jobs, which fetches pages as needed.
-    def jobs(queue, state: nil, key: nil, id: nil, kind: nil, payload: false)
-      filter = Job.filter(state:, key:, id:, kind:).merge(payload: payload || nil)
+    # Returns an enumerator of a queue's jobs, which fetches pages as needed. A nil key means the jobs without a key.
+    def jobs(queue, state: nil, key: ANY_TENANT, id: nil, kind: nil, payload: false)
+      filter = Job.filter(state:, id:, kind:).merge(Job.tenant_filter(key), payload: payload || nil)
       Enumerator.new do |found|
         page = {}
         until page.key?("jobs") && page["next"].to_s.empty?
@@ -66,8 +67,8 @@ module Fairlead
 
     # Returns the Job once it has ended, or as it is after the timeout. A restart of the agent does not end the wait.
     def wait(queue, seq = nil, id: nil, key: nil, timeout: nil)
-      Waiting.new(Job.reference(seq, id, key), timeout, pool.outage).result do |query|
-        Job.from(pool.waits.ask(queue.to_s, query) { only(pool.long_call("GET", jobs_path(queue, query)).json, query) })
+      Waiting.new(Job.lookup_reference(seq, id, key), timeout, pool.outage).result do |query|
+        Job.explaining(query) { Job.from(pool.waits.ask(queue.to_s, query) { only(pool.long_call("GET", jobs_path(queue, query)).json, query) }) }
       end
     end
 

@@ -4,6 +4,9 @@ require "time"
 require_relative "draft"
 
 module Fairlead
+  # The +key+ with which a lookup or a list searches all tenants. No input from a user can turn into it.
+  ANY_TENANT = Object.new.tap { |key| key.define_singleton_method(:inspect) { "Fairlead::ANY_TENANT" } }.freeze
+
   # The agent's answer to a publish. A delayed job has a handle in +delayed+, and no +seq+ yet.
   Published = Struct.new(:queue, :priority, :key, :seq, :duplicate, :delayed, keyword_init: true)
 
@@ -28,6 +31,7 @@ module Fairlead
   # A job's state and history. What does not apply is nil.
   class Job
     ENDED = %w[done dead cancelled expired evicted purged replaced].freeze
+    NO_KEY = "Without a key, only a job without a tenant matches: pass the tenant's key, or Fairlead::ANY_TENANT"
 
     # Builds a job from the agent's JSON.
     def self.from(answer)
@@ -50,6 +54,26 @@ module Fairlead
       return { seq: seq.to_i } if id.nil? && key.nil? && seq.to_s.match?(/\A[1-9]\d*\z/)
 
       raise ArgumentError, "name a job either by its seq (1 or more) or by id: and key:; a delayed job has no seq yet"
+    end
+
+    # Like reference, but always says in which tenants to search for an id, because the agent's default is all of them.
+    def self.lookup_reference(seq, id, key)
+      named = reference(seq, id, ANY_TENANT.equal?(key) ? nil : key)
+      named[:seq] ? named : named.merge(tenant_filter(key))
+    end
+
+    # Returns the parameters that limit a lookup or a list to a tenant. Nil, as from a user who has no tenant, must not match all.
+    def self.tenant_filter(key)
+      ANY_TENANT.equal?(key) ? {} : filter(key: key.nil? ? "" : key)
+    end
+
+    # Runs a lookup. If that finds no job and has not searched the tenants, its error says so.
+    def self.explaining(query)
+      yield
+    rescue Error => e
+      raise unless e.code == "unknown_job" && query[:key] == ""
+
+      raise Error.new(e.code, "#{e.detail}. #{NO_KEY}", status: e.status), cause: nil
     end
 
     def self.filter(given)

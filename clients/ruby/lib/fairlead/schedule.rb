@@ -56,8 +56,9 @@ module Fairlead
     end
 
     # Returns an enumerator of the schedules of a queue or of one tenant, including those of the agent's configuration.
-    def schedules(queue, key: nil)
-      filter = Job.filter(key:).merge(max: 1000)
+    # A nil key means the schedules without a key.
+    def schedules(queue, key: ANY_TENANT)
+      filter = Job.tenant_filter(key).merge(max: 1000)
       Enumerator.new do |found|
         page = {}
         until page.key?("schedules") && page["next"].to_s.empty?

@@ -60,17 +60,17 @@ module Fairlead
       end
 
       def job(queue, seq = nil, id: nil, key: nil, payload: false)
-        change { look_up(newest(queue, Job.reference(seq, id, key)), payload:) }
+        change { look_up(newest(queue, Job.lookup_reference(seq, id, key)), payload:) }
       end
 
-      def jobs(queue, state: nil, key: nil, id: nil, kind: nil, payload: false)
-        change { find(queue, Job.filter(shown_state: state, key:, id:, kind:)).map { |record| record.to_job(payload:) } }.each
+      def jobs(queue, state: nil, key: ANY_TENANT, id: nil, kind: nil, payload: false)
+        change { find(queue, Job.filter(shown_state: state, id:, kind:).merge(Job.tenant_filter(key))).map { |record| record.to_job(payload:) } }.each
       end
 
       def wait(queue, seq = nil, id: nil, key: nil, timeout: nil)
         deadline = timeout && (Duration.now + Duration.seconds("timeout", timeout))
         change do
-          record = newest(queue, Job.reference(seq, id, key))
+          record = newest(queue, Job.lookup_reference(seq, id, key))
           @changed.wait(deadline && (deadline - Duration.now).clamp(0..)) until record.ended? || (deadline && Duration.now >= deadline)
           look_up(record)
         end
@@ -130,7 +130,9 @@ module Fairlead
       end
 
       def newest(queue, reference)
-        find(queue, reference).last || raise(Error.new("unknown_job", "queue #{queue} has no job with #{reference}", status: 404))
+        Job.explaining(reference) do
+          find(queue, reference).last || raise(Error.new("unknown_job", "queue #{queue} has no job with #{reference}", status: 404))
+        end
       end
 
       def unfinished(queue, reference)

@@ -22,8 +22,8 @@ module Fairlead
         change { !stored_schedules.delete([queue.to_s, Draft.text("key", key || ""), Schedule.name_of(name)]).nil? }
       end
 
-      def schedules(queue, key: nil)
-        wanted = { queue: queue.to_s, **Job.filter(key:) }
+      def schedules(queue, key: ANY_TENANT)
+        wanted = { queue: queue.to_s, **Job.tenant_filter(key) }
         change { stored_schedules.sort_by(&:first).map(&:last).select { |one| wanted <= one.to_h } }.each
       end
 
