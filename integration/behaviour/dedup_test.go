@@ -16,9 +16,9 @@ import (
 
 const idQueue = "queues: [{name: jobs, fair_share: true, history: 1h, retry: {max_attempts: 2, backoff: [1h]}}]\n"
 
-func cancelID(a *harness.Agent, id string) {
+func cancelID(a *harness.Agent, id string, flags ...string) {
 	a.T.Helper()
-	if _, stderr, code := harness.Command(a.T, a, "cancel", "jobs", "--id", id); code != 0 {
+	if _, stderr, code := harness.Command(a.T, a, append([]string{"cancel", "jobs", "--id", id}, flags...)...); code != 0 {
 		a.T.Fatalf("cancel: %s", stderr)
 	}
 }
@@ -77,7 +77,7 @@ func TestAnIDHasOneUnfinishedJob(t *testing.T) {
 		blocked("running", job)
 		a.SettleOne(d, api.Settlement{Result: api.Nack})
 		blocked("retrying", job)
-		cancelID(a, "sync")
+		cancelID(a, "sync", "--key", "acme")
 		for _, result := range []api.Result{api.Ack, api.Ack, api.Reject} {
 			harness.Equal(t, "a duplicate of a job that has ended", sync().Duplicate, false)
 			d = a.App("jobs").Hold(1)[0]

@@ -58,7 +58,12 @@ func TestWakeByIDFindsMoreJobsThanOnePageHolds(t *testing.T) {
 			q.Member.Publish("q", "", api.HeaderKey, fmt.Sprint(tenant), api.HeaderID, "x")
 			q.Member.RunNext(backOffForAnHour)
 		}
-		harness.Equal(t, "the output", q.Member.MustRun("wake", "q", "--id", "x"), "woke 210 jobs\n")
+		_, says, _ := harness.Command(t, q.Member, "wake", "q", "--id", "x")
+		harness.WantText(t, says, "several tenants", "and 200 more")
+		var woken api.Woken
+		if refusal := q.Member.AdminCall("POST", "/v1/queues/q/wake", `{"id":"x"}`, &woken); refusal != nil || woken.Woken != 210 {
+			t.Errorf("the API woke %d jobs: %v", woken.Woken, refusal)
+		}
 	})
 }
 

@@ -17,8 +17,8 @@ func (a *app) cancelCommand() *cobra.Command {
 		Use:   "cancel QUEUE",
 		Short: "Cancel jobs by id, sequence number, tenant or kind, even if they are running",
 		Long: `Cancel a job by its id or its sequence number, or cancel all jobs of a tenant or a kind. Different
-tenants can use the same id. If you pass --id without --key, the command cancels every job with that
-id, whichever tenant the job belongs to.
+tenants can use the same id. If you pass --id without --key, and several tenants have an unfinished
+job with that id, the command names them and cancels nothing.
 
 Waiting and delayed jobs are removed. If a job is running, its handler is told to stop, and the
 handler's result is ignored. Cancelling cannot be undone, but you can publish a new job with the
@@ -31,7 +31,7 @@ same id. On a terminal, the command asks before it cancels all jobs of a tenant 
 	}
 	socket, output, key := a.addAdminFlag(command), addOutputFlag(command, "table", "json"), addKeyFlag(command)
 	var r api.CancelRequest
-	command.Flags().StringVar(&r.ID, "id", "", "the job's id; without --key, the jobs of all tenants are searched")
+	command.Flags().StringVar(&r.ID, "id", "", "the job's id; it needs --key if several tenants have it")
 	command.Flags().Var(uint64Flag{&r.Seq, parse.Sequence}, "seq", "the job's sequence number, as printed by publish, pull and peek")
 	kind := addKindFilter(command)
 	yes := addYesFlag(command)
@@ -46,8 +46,10 @@ same id. On a terminal, the command asks before it cancels all jobs of a tenant 
 		if command.Flags().Changed("id") && r.ID == "" {
 			return usagef("--id is empty: give the job's id, or leave the flag out to cancel all jobs of the tenant")
 		}
-		r.Key = key()
 		if r.Kind, err = kind(); err != nil {
+			return err
+		}
+		if r.Key, err = tenantOfJob(ctx, c, args[0], r.ID, key()); err != nil {
 			return err
 		}
 		if r.ID == "" && r.Seq == 0 && !*yes && a.canAsk() {
@@ -62,8 +64,8 @@ same id. On a terminal, the command asks before it cancels all jobs of a tenant 
 		}
 		return printResult(a, output, sum, func(w io.Writer, got api.Cancelled) {
 			fmt.Fprintf(w, "cancelled %s and %d running\n", countOf(got.Waiting, "waiting job"), got.Running)
-			if r.ID != "" && r.Key == nil {
-				fmt.Fprintf(w, "the id %s was matched in every tenant; use --key to select one tenant\n", quote(r.ID))
+			if r.ID != "" && key() == nil && r.Key != nil {
+				fmt.Fprintf(w, "searched every tenant, and found the id only in %s\n", printable(keyName(*r.Key)))
 			}
 		})
 	})

@@ -208,6 +208,9 @@ prints the reason and exits with 1.`,
 		if err != nil {
 			return err
 		}
+		if q.Key, err = tenantOfDeadLetter(ctx, c, args[0], q); err != nil {
+			return err
+		}
 		r := api.DeadRetry{
 			Seqs: seqs, All: selected && q.ID == "", ID: q.ID, Key: q.Key, Reason: q.Reason, Kind: q.Kind,
 			Since: q.Since, DiedUntil: q.Until, Error: q.Error, Group: q.Group, Restart: *restart,

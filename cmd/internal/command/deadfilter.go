@@ -24,7 +24,7 @@ func addDeadFilter(command *cobra.Command) func() api.DeadQuery {
 	var q api.DeadQuery
 	flags, now := command.Flags(), time.Now()
 	key := addKeyFlag(command)
-	flags.StringVar(&q.ID, "id", "", "only this id; without --key, the jobs of all tenants are searched")
+	flags.StringVar(&q.ID, "id", "", "only this id; show, retry and purge need --key if several tenants have it")
 	addKindFlag(command, &q.Kind)
 	reasons := strings.Join(api.DeadReasons(), ", ")
 	flags.Func("reason", "only this `reason`: "+reasons, func(value string) error {
@@ -103,19 +103,9 @@ func resolveDeadLetter(ctx context.Context, c *client.Client, args []string, q a
 	case len(seqs) > 0 || q.ID == "":
 		return 0, usagef("select the dead letter either by SEQ, or by --id with --key")
 	}
-	var latest *api.DeadLetter
-	for more := true; more; more = q.After != "" {
-		list, err := c.DeadPage(ctx, args[0], q)
-		if err != nil {
-			return 0, err
-		}
-		for i := range list.Dead {
-			if latest != nil && latest.Key != list.Dead[i].Key {
-				return 0, usagef("several tenants have a dead letter with the id %s: select the tenant with --key", quote(q.ID))
-			}
-			latest = &list.Dead[i]
-		}
-		q.After = list.Next
+	latest, err := latestDeadLetter(ctx, c, args[0], q)
+	if err != nil {
+		return 0, err
 	}
 	if latest == nil {
 		return 0, fmt.Errorf("queue %s has no matching dead letter with the id %s: fairlead dead list shows the existing ones", args[0], quote(q.ID))

@@ -42,6 +42,9 @@ deletes nothing.`,
 		case len(p.seqs) > 0 && p.filter != api.DeadQuery{}:
 			return usagef("select dead letters either by SEQ, or with --key and other filters")
 		}
+		if p.filter.Key, err = tenantOfDeadLetter(ctx, c, p.queue, p.filter); err != nil {
+			return err
+		}
 		if !*yes && isTerminal(a.stdin) {
 			which, err := p.describe(ctx)
 			if err != nil {

@@ -30,7 +30,7 @@ are not. To end the snooze of a whole tenant or queue, use "fairlead resume".`,
 	}
 	socket, output, key := a.addAdminFlag(command), addOutputFlag(command, "table", "json"), addKeyFlag(command)
 	var r api.WakeRequest
-	command.Flags().StringVar(&r.ID, "id", "", "the job's id; without --key, the jobs of all tenants are searched")
+	command.Flags().StringVar(&r.ID, "id", "", "the job's id; it needs --key if several tenants have it")
 	command.Flags().BoolVar(&r.All, "all", false, "all jobs of the queue")
 	command.ValidArgsFunction = completeQueue(socket)
 	command.RunE = socket.withClient(func(ctx context.Context, c *client.Client, args []string) (err error) {
@@ -44,6 +44,9 @@ are not. To end the snooze of a whole tenant or queue, use "fairlead resume".`,
 			if r.Seq, err = parse.Sequence(args[1]); err != nil || r.Seq == 0 {
 				return usagef("%s is not a sequence number: to select a job by its id, use --id", quote(args[1]))
 			}
+		}
+		if r.Key, err = tenantOfJob(ctx, c, args[0], r.ID, r.Key); err != nil {
+			return err
 		}
 		ctx, cancel := context.WithTimeoutCause(ctx, indexTimeout, errAgentTimeout)
 		defer cancel()

@@ -58,7 +58,7 @@ const canWake = (job) => (job.state === 'retrying' && !job.paused) || Boolean(jo
 
 /** @type {(job: Job) => Promise<void>} */
 async function wake({ queue, seq, id, key }) {
-  const done = await call('POST', `${queue}/wake`, seq ? { seq } : { id, key });
+  const done = await call('POST', `${queue}/wake`, seq ? { seq } : { id, key: key ?? '' });
   if (done.woken === 0) throw new Error(done.note);
 }
 

@@ -70,9 +70,21 @@ func (s *Service) findEnded(ctx context.Context, request api.RerunRequest) (*api
 	case len(list.Jobs) == 0:
 		return nil, &api.Error{Code: api.CodeUnknownJob, Message: fmt.Sprintf("queue %s has no job with id %.64q; %s", s.Queue.Name, request.ID, list.Note)}
 	case slices.ContainsFunc(list.Jobs, func(j api.Job) bool { return j.Key != list.Jobs[0].Key }):
-		return nil, &api.Error{Code: api.CodeAmbiguousID, Message: fmt.Sprintf("several tenants have a job with id %.64q: give the tenant's key", request.ID)}
+		return nil, ambiguousID(request.ID, list.Jobs)
 	}
 	return &list.Jobs[max(slices.IndexFunc(list.Jobs, func(j api.Job) bool { return j.State.Ended() }), 0)], nil
+}
+
+// ambiguousID returns the error for an id whose jobs belong to several tenants. It names the first ten of them.
+func ambiguousID(id string, jobs []api.Job) error {
+	keys := make([]string, len(jobs))
+	for i := range jobs {
+		keys[i] = jobs[i].Key
+	}
+	slices.Sort(keys)
+	keys = slices.Compact(keys)
+	return &api.Error{Code: api.CodeAmbiguousID, Message: fmt.Sprintf(
+		"several tenants have a job with id %.64q, such as %.64q: give the tenant's key", id, keys[:min(len(keys), 10)])}
 }
 
 func (s *Service) checkDone(job *api.Job) error {
