@@ -936,7 +936,7 @@ paths:
       operationId: dashboardLink
       tags: [control]
       x-fairlead-sockets: [admin]
-      summary: "Make a link that lets a browser act on the dashboard"
+      summary: "Make a link that signs a browser in to the dashboard"
       responses:
         "200": {description: "the link", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/DashboardLink"}}}}
         "400": {$ref: "#/components/responses/BadRequest"}
@@ -2120,7 +2120,7 @@ components:
         paused: {$ref: "#/components/schemas/PauseReason"}
         paused_until: {type: string, format: date-time, description: when its sleep ends}
         snooze_reason: {type: string, description: "why the app snoozed it, until it starts again; it need not survive a change of leader"}
-        output: {description: "done: the JSON value of the ack"}
+        output: {description: "done: the JSON value of the ack. That of a Django task has args and kwargs only with payload=true"}
         output_dropped: {type: boolean, description: "the output was too large to keep, or its worker could not send it"}
         payload_note: {type: string, description: "why a lookup by sequence or id with payload=true shows no payload"}
         content_type: {type: string, description: "this and the next three only with payload=true"}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/broker/names"
+	"github.com/fairlead/fairlead/agent/internal/taskoutput"
 	"github.com/fairlead/fairlead/config"
 	"github.com/fairlead/fairlead/internal/parse"
 	"github.com/fairlead/fairlead/internal/period"
@@ -87,6 +88,7 @@ func (h *handler) serveJobs(w http.ResponseWriter, r *http.Request) {
 			page.Withheld = page.Withheld || len(job.Output)+len(job.Progress) > 0
 			job.Output, job.Progress = nil, nil
 		}
+		job.Output = taskoutput.WithoutArguments(job.Output)
 	}
 	writeJSON(w, page)
 }

@@ -45,7 +45,7 @@ func (x *exchange) handleGetJob() (any, error) {
 	return x.runJobQuery(payload, func(ctx context.Context, overflow bool) (any, error) {
 		job, err := x.awaitJob(ctx, seq, wait, overflow)
 		if err != nil || !payload {
-			return job, err
+			return withoutArguments(job), err
 		}
 		return x.jobWithPayload(job)
 	})
@@ -125,6 +125,10 @@ func (x *exchange) writeJobList(ctx context.Context, q api.JobQuery, overflow bo
 	if q.Payload {
 		if list, err = x.pageWithPayloads(q, list); err != nil {
 			return err
+		}
+	} else {
+		for i := range list.Jobs {
+			list.Jobs[i] = *withoutArguments(&list.Jobs[i])
 		}
 	}
 	x.writePage(list)

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/internal/taskoutput"
 )
 
 // maxPayloadLookups limits how often a job is looked up when its state keeps changing before its payload can be read.
@@ -15,6 +16,16 @@ type Payloads interface {
 	// Content returns the payload and headers of a job that was just looked up. It returns nil if they are not kept, or
 	// if they are no longer stored where the job's state implies.
 	Content(ctx context.Context, job *api.Job) (*api.Content, error)
+}
+
+// withoutArguments returns a job as a lookup without the payload shows it. It copies the job, which waits may share.
+func withoutArguments(job *api.Job) *api.Job {
+	if job == nil || len(job.Output) == 0 {
+		return job
+	}
+	shown := *job
+	shown.Output = taskoutput.WithoutArguments(job.Output)
+	return &shown
 }
 
 // jobWithPayload returns a copy of job that includes its payload. If the job changes state before the payload is read,

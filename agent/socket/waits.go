@@ -171,7 +171,7 @@ func (s *waitStream) writeResult(w *api.JobWait, job *api.Job, err error) {
 	if again {
 		job, err = s.findAgain(w)
 	}
-	waited := api.JobWaited{Ref: w.Ref, Job: job}
+	waited := api.JobWaited{Ref: w.Ref, Job: withoutArguments(job)}
 	if err != nil {
 		waited.Error = s.toAPIError(err)
 		waited.Status = waited.Error.Code.HTTPStatus()

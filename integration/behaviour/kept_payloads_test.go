@@ -114,3 +114,26 @@ func TestATrimByShareKeepsASmallTenantsPayload(t *testing.T) {
 		harness.Equal(t, "the payload", *jobWithPayload(a, small).Data, "small")
 	})
 }
+
+func TestOnlyALookupOfThePayloadShowsADjangoTasksArguments(t *testing.T) {
+	const output = `{"return_value":"welcome","task":"app.sign_in","args":["tulip"],"kwargs":{"pin":"tulip"},"queue":"default","priority":0,` +
+		`"run_after":null,"enqueued_at":"2030-01-02T03:04:05+00:00","tenant":null}`
+	harness.Virtually(t, func(t *testing.T) {
+		a := harness.StartPool(t, harness.StartNATS(t), 1, strings.Replace(keptPayloads, "max_payload: 2KiB", "max_age: 1h", 1)).At(0)
+		a.Publish("jobs", "x", api.HeaderID, "task")
+		seq := fmt.Sprint("/", a.RunNext(api.Settlement{Result: api.Ack, Output: output}).Seq)
+		check := func(method, path, body string, arguments int) {
+			_, text, err := a.Call(a.HTTP, method, "/v1/queues/jobs/jobs"+path, []byte(body))
+			if err != nil || !strings.Contains(string(text), "welcome") || strings.Count(string(text), "tulip") != arguments {
+				t.Errorf("%s: want the return value and %d arguments in %s (%v)", path, arguments, text, err)
+			}
+		}
+		for _, path := range []string{"", "?state=done", "?id=task", "?id=task&wait=1s", seq, seq + "?wait=1s"} {
+			check(http.MethodGet, path, "", 0)
+		}
+		check(http.MethodPost, "/wait", `{"ref":1,"id":"task","wait":"1s"}`+"\n", 0)
+		for _, path := range []string{"?id=task&payload=true", seq + "?payload=true"} {
+			check(http.MethodGet, path, "", 2)
+		}
+	})
+}

@@ -40,6 +40,15 @@ class TestResults(Case):
         self.assertEqual(asyncio.run(tasks.gated.aget_result(result.id)), done)
         self.assertIsNone(self.finished(tasks.echo.enqueue(None)).return_value)
 
+    def test_only_a_lookup_of_the_payload_shows_the_arguments(self):
+        self.agent()
+        self.worker()
+        for value in (1, float("nan")):
+            result = self.finished(tasks.echo.enqueue(value, password="tulip", account="acme"))
+            self.assertEqual(tasks.echo.get_result(result.id).kwargs["password"], "tulip")
+            self.assertIn("tulip", str(job("default", id=result.id, key="acme", payload=True).output))
+            self.assertNotIn("tulip", str(job("default", id=result.id, key="acme").output))
+
     def test_nan_and_infinities_come_back(self):
         self.agent()
         self.worker()
