@@ -48,32 +48,32 @@ export interface Message {
   snoozes: number;
   /** What the publisher declared that the job would use. Assign what this attempt has really used, from 0 to 10⁹; a fraction is rounded up. */
   cost: number;
-  /** Decodes the payload as JSON. */
+  /** Decodes the payload as JSON. An integer whose digits a number would change becomes a `bigint`. */
   json<T = any>(): T;
 }
 
 /** Another name for {@link Message}. */
 export type Delivery = Message;
 
-/** The type that a value has after it was stored as JSON and read again. For example, a `Date` becomes a string. */
-export type Stored<T> = 0 extends 1 & T ? any
-  : T extends { toJSON(): infer Json } ? Stored<Json>
+/** The type that a value has after it was stored as JSON and read again. For example, a `Date` becomes a string, and a `bigint` becomes `Big`. */
+export type Stored<T, Big = string> = 0 extends 1 & T ? any
+  : T extends { toJSON(): infer Json } ? Stored<Json, Big>
   : T extends undefined | void ? null
-  : T extends bigint ? string
+  : T extends bigint ? Big
   : T extends string | number | boolean | null ? T
-  : T extends ReadonlyMap<unknown, infer Value> ? { [key: string]: Stored<Value> }
-  : T extends ReadonlySet<infer Item> ? Stored<Item>[]
-  : T extends readonly unknown[] ? StoredList<T>
-  : T extends object ? { [Key in keyof T as T[Key] extends Function ? (0 extends 1 & T[Key] ? Key : never) : Key]: StoredMember<T[Key]> }
+  : T extends ReadonlyMap<unknown, infer Value> ? { [key: string]: Stored<Value, Big> }
+  : T extends ReadonlySet<infer Item> ? Stored<Item, Big>[]
+  : T extends readonly unknown[] ? StoredList<T, Big>
+  : T extends object ? { [Key in keyof T as T[Key] extends Function ? (0 extends 1 & T[Key] ? Key : never) : Key]: StoredMember<T[Key], Big> }
   : T;
 
 /** Like {@link Stored}, for an array or a tuple. TypeScript expands a mapped array at once, which would never end for a recursive type. */
-export type StoredList<T extends readonly unknown[]> = T[number][] extends T
-  ? (T extends unknown[] ? Stored<T[number]>[] : readonly Stored<T[number]>[])
-  : { [Index in keyof T]: Stored<T[Index]> };
+export type StoredList<T extends readonly unknown[], Big = string> = T[number][] extends T
+  ? (T extends unknown[] ? Stored<T[number], Big>[] : readonly Stored<T[number], Big>[])
+  : { [Index in keyof T]: Stored<T[Index], Big> };
 
 /** Like {@link Stored}, for a member of an object. JSON omits a member that is undefined. */
-export type StoredMember<T> = T extends undefined ? undefined : Stored<T>;
+export type StoredMember<T, Big = string> = T extends undefined ? undefined : Stored<T, Big>;
 
 export interface SleepOptions {
   /** Cancels a sleep that has not paused the job yet, such as one that has lost a race. The sleep then rejects with the signal's reason. */
@@ -430,7 +430,7 @@ export interface RetryOptions {
 }
 
 /** One kind of job. `In` and `Out` are the payload and the output as they are sent. `ParsedIn` and `ParsedOut` are what their receivers get. */
-export interface JobDefinition<In = unknown, Out = unknown, ParsedIn = Stored<In>, ParsedOut = Stored<Out>> {
+export interface JobDefinition<In = unknown, Out = unknown, ParsedIn = Stored<In, number | bigint>, ParsedOut = Stored<Out>> {
   readonly queue: string;
   readonly kind: string;
   /** Stores a payload as JSON. It rejects with the code `invalid_payload`, and sends nothing, if the schema refuses that JSON. */
@@ -456,7 +456,7 @@ export interface JobDefinition<In = unknown, Out = unknown, ParsedIn = Stored<In
  * Ties a queue and a kind to the types of a payload and an output. With schemas, both are also validated at run time. With type parameters
  * alone, as in `defineJob<Doc, Summary>('docs', 'summarize')`, only the compiler checks them.
  */
-export function defineJob<In = unknown, Out = unknown, ParsedIn = Stored<In>, ParsedOut = Stored<Out>>(
+export function defineJob<In = unknown, Out = unknown, ParsedIn = Stored<In, number | bigint>, ParsedOut = Stored<Out>>(
   queue: string,
   kind: string,
   options?: { input?: StandardSchema<In, ParsedIn>; output?: StandardSchema<Out, ParsedOut>; retry?: RetryOptions },

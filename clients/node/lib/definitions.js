@@ -7,9 +7,10 @@ const { FairleadError, Reject } = require('./errors.js');
 const { byKind } = require('./kinds.js');
 const { wait } = require('./lookup.js');
 const { log } = require('./log.js');
+const { validatePayload } = require('./payload-schemas.js');
 const { publish } = require('./publish.js');
 const { readRetry, setRetry } = require('./retries.js');
-const { describeLoss, encodeTyped, withDefaults } = require('./round-trip.js');
+const { OUTPUT, PAYLOAD, TEXT_PAYLOAD, describeLoss, encodeTyped, withDefaults } = require('./round-trip.js');
 const { outboxRow } = require('./rows.js');
 const { schedule } = require('./schedules.js');
 const { checkSchema, validate } = require('./schemas.js');
@@ -46,7 +47,7 @@ function defineJob(queue, kind, { input, output, retry, ...unknown } = {}) {
   const draft = async (payload, options, name) => {
     const fixed = { kind, contentType: 'application/json' };
     for (const option of Object.keys(fixed)) if (option in Object(options)) throw new TypeError(`a job definition sets ${option} itself: leave it out`);
-    const data = await write(input, payload, (problem) => invalidPayload(problem, name), `the payload of a job of the kind "${kind}"`);
+    const data = await write(input, PAYLOAD, payload, (problem) => invalidPayload(problem, name), `the payload of a job of the kind "${kind}"`);
     return [data, { ...options, ...fixed }];
   };
   return {
@@ -75,7 +76,7 @@ function defineJob(queue, kind, { input, output, retry, ...unknown } = {}) {
       const run = async (message, context) => {
         if (policy) setRetry(message, policy);
         const value = await handler(await readPayload(input, message), /** @type {import('../index.js').StepMessage} */ (message), context);
-        const json = await write(output, value, invalidOutput, `the output of job ${message.seq} of ${message.queue}`);
+        const json = await write(output, OUTPUT, value, invalidOutput, `the output of job ${message.seq} of ${message.queue}`);
         if (value !== undefined || json !== 'null') message.output = JSON.parse(json);
       };
       return Object.assign(byKind({ [kind]: run }), { kind });
@@ -87,32 +88,40 @@ function defineJob(queue, kind, { input, output, retry, ...unknown } = {}) {
 
 /**
  * Returns a value as JSON that the schema accepts. If a number such as NaN becomes null, it logs that under the value's name.
- * @type {(schema: Schema | undefined, value: unknown, refuse: (problem: string) => Error, name: string) => Promise<string>}
+ * @type {(schema: Schema | undefined, format: import('./round-trip.js').Format, value: unknown, refuse: (problem: string) => Error, name: string) => Promise<string>}
  */
-async function write(schema, value, refuse, name) {
+async function write(schema, format, value, refuse, name) {
   let encoded;
   try {
-    encoded = encodeTyped(value);
+    encoded = encodeTyped(value, format);
   } catch (error) {
     throw refuse(/** @type {Error} */ (error).message);
   }
-  const { json, losses } = encoded;
-  const parsed = schema && await validate(schema, JSON.parse(json), refuse);
+  const { json, losses, hasBareIntegers } = encoded;
+  let parsed;
+  try {
+    parsed = schema && await format.read(schema, json, refuse);
+  } catch (error) {
+    if (!hasBareIntegers) throw error;
+    return write(schema, TEXT_PAYLOAD, value, refuse, name).catch(() => { throw error; });
+  }
   const loss = describeLoss(losses, parsed);
   if (loss) log('fairlead:', `${name} does not read back as it was: ${loss}`);
-  return schema ? withDefaults(schema, json, parsed) : json;
+  return schema ? withDefaults(schema, format, json, parsed) : json;
 }
 
 /** @type {(schema: Schema | undefined, message: import('../index.js').Message) => Promise<any>} */
 function readPayload(schema, message) {
   if (message.data.length === 0) return readEmpty(schema);
-  let value;
-  try {
-    value = message.json();
-  } catch (error) {
-    throw rejectPayload(`the payload is not JSON: ${/** @type {Error} */ (error).message}`);
-  }
-  return validate(schema, value, (problem) => rejectPayload(invalidPayload(problem).message));
+  const parse = () => {
+    try {
+      return message.json();
+    } catch (error) {
+      throw rejectPayload(`the payload is not JSON: ${/** @type {Error} */ (error).message}`);
+    }
+  };
+  const warn = () => log('fairlead:', `an integer in the payload of job ${message.seq} of ${message.queue} is rounded, because its schema takes no BigInt`);
+  return validatePayload(schema, parse, (problem) => rejectPayload(invalidPayload(problem).message), warn);
 }
 
 /**

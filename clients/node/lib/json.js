@@ -2,6 +2,7 @@
 // The JSON of a payload, and of the values that a handler reports or stores.
 const { builtin } = require('./builtin.js');
 const { inspect, types } = builtin('node:util');
+const { parseExact } = require('./integers.js');
 
 /**
  * Returns a value as JSON of at most so many bytes, or throws an error that names it.
@@ -59,7 +60,7 @@ function isUnread(value) {
  */
 function parsePayload(text) {
   try {
-    return JSON.parse(text);
+    return parseExact(text);
   } catch (error) {
     if (!quotesText(error)) throw error;
   }

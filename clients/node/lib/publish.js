@@ -1,5 +1,6 @@
 'use strict';
 const { postWithDelivery } = require('./delivery.js');
+const { stringifyExact } = require('./integers.js');
 const { isUnread } = require('./json.js');
 const { queuePath } = require('./socket.js');
 const { metadata } = require('./values.js');
@@ -36,7 +37,7 @@ function draft(data, given) {
 function payload(data) {
   if (data instanceof Uint8Array) return [data];
   if (typeof data === 'string') return [Buffer.from(data)];
-  const json = isUnread(data) || ArrayBuffer.isView(data) || data instanceof ArrayBuffer ? undefined : JSON.stringify(data);
+  const json = isUnread(data) || ArrayBuffer.isView(data) || data instanceof ArrayBuffer ? undefined : stringifyExact(data);
   if (json === undefined) throw new TypeError('data has to be text, a Buffer, a Uint8Array or a value for JSON: await a promise or read a stream before you publish');
   return [Buffer.from(json), 'application/json'];
 }

@@ -2,21 +2,45 @@
 // Finds what JSON changes in a typed value, and makes sure that the value is the same for every reader.
 const { builtin } = require('./builtin.js');
 const { isDeepStrictEqual, types } = builtin('node:util');
+const { parseExact, withBareIntegers } = require('./integers.js');
 const { encode, readable } = require('./json.js');
+const { validatePayload } = require('./payload-schemas.js');
 const { validate } = require('./schemas.js');
 
 /** @typedef {{ path: string[], value: unknown }} Loss */
+/** @typedef {import('../index.js').StandardSchema} Schema */
+
+/**
+ * @typedef {object} Format how a typed value is written and read
+ * @property {boolean} bareIntegers whether a BigInt becomes bare digits, and not text
+ * @property {(json: string) => any} parse
+ * @property {(schema: Schema, json: string, refuse: (problem: string) => Error) => Promise<any>} read parses and validates
+ */
+
+/** @type {Format} */
+const OUTPUT = { bareIntegers: false, parse: (json) => JSON.parse(json), read: (schema, json, refuse) => validate(schema, JSON.parse(json), refuse) };
+
+/** @type {Format} */
+const PAYLOAD = { bareIntegers: true, parse: parseExact, read: (schema, json, refuse) => validatePayload(schema, () => parseExact(json), refuse) };
+
+/** The format for a payload's schema that takes no BigInt. @type {Format} */
+const TEXT_PAYLOAD = { ...PAYLOAD, bareIntegers: false };
 
 /**
  * Returns a value's JSON. `losses` lists the numbers and dates that have become null in it.
- * @type {(value: unknown) => { json: string, losses: Loss[] }}
+ * @type {(value: unknown, format: Format) => { json: string, losses: Loss[], hasBareIntegers: boolean }}
  */
-function encodeTyped(value) {
+function encodeTyped(value, { bareIntegers }) {
   /** @type {Map<unknown, string[]>} */
   const paths = new Map();
   /** @type {Loss[]} */
   const losses = [];
-  const json = encode('it', value, Infinity, function replace(key, member) {
+  let hasBareIntegers = false;
+  const json = withBareIntegers((bare) => encode('it', value, Infinity, function replace(key, member) {
+    if (bareIntegers && typeof member === 'bigint') {
+      hasBareIntegers = true;
+      return bare(member);
+    }
     const written = readable.call(this, key, member);
     const path = () => paths.get(this)?.concat(key) ?? [];
     if (typeof written === 'number' ? !Number.isFinite(written) : written === null && types.isDate(this[key])) {
@@ -25,8 +49,8 @@ function encodeTyped(value) {
       paths.set(written, path());
     }
     return written;
-  });
-  return { json, losses };
+  }));
+  return { json, losses, hasBareIntegers };
 }
 
 /**
@@ -41,14 +65,14 @@ function describeLoss(losses, parsed) {
 /**
  * Returns the JSON of what a schema has parsed, so that a default is generated only once. If that value does not parse to itself, as
  * after most transforms, it returns the given JSON.
- * @type {(schema: import('../index.js').StandardSchema, json: string, parsed: unknown) => Promise<string>}
+ * @type {(schema: Schema, format: Format, json: string, parsed: unknown) => Promise<string>}
  */
-async function withDefaults(schema, json, parsed) {
+async function withDefaults(schema, format, json, parsed) {
   /** @type {(text: string) => Promise<boolean>} */
-  const parsesAlike = async (text) => isDeepStrictEqual(await validate(schema, JSON.parse(text), Error), parsed);
+  const parsesAlike = async (text) => isDeepStrictEqual(await format.read(schema, text, Error), parsed);
   try {
-    const merged = encodeTyped(merge(JSON.parse(json), parsed)).json;
-    return merged !== json && await parsesAlike(encodeTyped(parsed).json) && await parsesAlike(merged) ? merged : json;
+    const merged = encodeTyped(merge(format.parse(json), parsed), format).json;
+    return merged !== json && await parsesAlike(encodeTyped(parsed, format).json) && await parsesAlike(merged) ? merged : json;
   } catch {
     return json; // the parsed value has no JSON, or the schema does not accept its own result
   }
@@ -75,4 +99,4 @@ function merge(given, parsed, keepsGiven = false) {
 /** @type {(value: unknown) => boolean} */
 const isRecord = (value) => Object.prototype.toString.call(value) === '[object Object]';
 
-module.exports = { describeLoss, encodeTyped, withDefaults };
+module.exports = { OUTPUT, PAYLOAD, TEXT_PAYLOAD, describeLoss, encodeTyped, withDefaults };

@@ -2,12 +2,13 @@
 // Validation with a Standard Schema, the interface that zod, Valibot and ArkType share.
 
 /** @typedef {import('../index.js').StandardSchema} Schema */
+/** @typedef {import('../index.js').SchemaIssue} Issue */
 
 const MAX_ISSUES = 10; // in one error
 
 /**
  * Returns what a schema makes of decoded JSON. Otherwise it throws the result of `refuse`, which gets a text that names the fields.
- * @type {(schema: Schema | undefined, value: unknown, refuse: (problem: string) => Error) => Promise<any>}
+ * @type {(schema: Schema | undefined, value: unknown, refuse: (problem: string, issues: Issue[]) => Error) => Promise<any>}
  */
 async function validate(schema, value, refuse) {
   if (!schema) return value;
@@ -17,13 +18,17 @@ async function validate(schema, value, refuse) {
     const absent = await schema['~standard'].validate(undefined);
     if (!absent.issues) return absent.value;
   }
-  throw refuse([...result.issues].slice(0, MAX_ISSUES).map(describe).join('; '));
+  const issues = [...result.issues];
+  throw refuse(issues.slice(0, MAX_ISSUES).map(describe).join('; '), issues);
 }
 
-/** @type {(issue: import('../index.js').SchemaIssue) => string} */
-function describe({ message, path = [] }) {
-  const field = Array.from(path, (part) => String(typeof part === 'object' ? part.key : part)).join('.');
-  return field ? `${field}: ${message}` : message;
+/** @type {(issue: Issue) => string} */
+const fieldOf = ({ path = [] }) => Array.from(path, (part) => String(typeof part === 'object' ? part.key : part)).join('.');
+
+/** @type {(issue: Issue) => string} */
+function describe(issue) {
+  const field = fieldOf(issue);
+  return field ? `${field}: ${issue.message}` : issue.message;
 }
 
 /** @type {(option: string, schema: Schema | undefined) => void} */
@@ -33,4 +38,4 @@ function checkSchema(option, schema) {
   }
 }
 
-module.exports = { checkSchema, validate };
+module.exports = { checkSchema, fieldOf, validate };

@@ -1,5 +1,5 @@
 // What the compiler must accept and refuse of typed jobs: npm run types.
-import { defineJob, work } from 'fairlead';
+import { ANY_TENANT, defineJob, work } from 'fairlead';
 import { FakeAgent } from 'fairlead/testing';
 import { z } from 'zod';
 
@@ -17,6 +17,10 @@ await work('docs', { [summarize.kind]: summarizer, other: (message) => message.s
 await new FakeAgent().work('docs', [summarizer]);
 (await summarize.result(await summarize.publish({ text: 'a' }, { key: 'acme' }))).words.toFixed();
 (await remind.result(await remind.publish({ at: new Date() }))).toFixed();
+
+const transfer = defineJob<{ ids: bigint[] }, bigint>('docs', 'transfer');
+transfer.handle(({ ids }) => BigInt(ids[0] satisfies number | bigint));
+(await transfer.result({ id: 'may', key: ANY_TENANT })) satisfies string;
 
 // @ts-expect-error a field has the wrong type
 await summarize.publish({ text: 17 });
