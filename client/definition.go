@@ -2,11 +2,11 @@ package client
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"log/slog"
 	"reflect"
 	"slices"
 
@@ -139,20 +139,13 @@ func (d JobDefinition[In, Out]) draft(payload In, options Message) (Message, err
 	}
 	data, err := encodeTyped(payload, decodeRequired)
 	if err == nil {
-		err = lossCheck{hidden: d.warnOfHiddenFields}.find(reflect.ValueOf(&payload))
+		err = cmp.Or(checkVisible(reflect.ValueOf(&payload)), lossCheck{}.find(reflect.ValueOf(&payload)))
 	}
 	if err != nil {
 		return Message{}, fmt.Errorf("%w: %w", ErrInvalidPayload, err)
 	}
 	options.Data, options.Kind, options.ContentType = data, d.kind, "application/json"
 	return options, nil
-}
-
-// warnOfHiddenFields logs, once, that a payload has a value of the type t, which JSON cannot see into.
-func (d JobDefinition[In, Out]) warnOfHiddenFields(t reflect.Type) {
-	if c, err := d.agent(); err == nil { // otherwise the publish fails
-		c.warnOnce(slog.Default(), t, hiddenFieldsWarning, "queue", d.queue, "kind", d.kind, "type", t.String())
-	}
 }
 
 // Handle returns a Handler that passes each payload to handle, and stores the result as the job's output. It rejects a

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"reflect"
 	"strconv"
 	"time"
 
@@ -68,6 +69,9 @@ func (r *stepRun) stateOfWait(name string, timeout time.Duration) (wait api.Sign
 // Key matches only a job without a tenant. The first value for a name wins, so repeat the call if its outcome is unknown.
 func (c *Client) Signal(ctx context.Context, queue string, to JobRef, name string, value any) (*api.Signalled, error) {
 	body, err := json.Marshal(value)
+	if err == nil {
+		err = checkVisible(reflect.ValueOf(value))
+	}
 	switch {
 	case err != nil:
 		return nil, fmt.Errorf("client: the value of the signal %q cannot be encoded as JSON: %w", name, err)

@@ -22,7 +22,7 @@ const maxLossDepth = 100
 // lossCheck finds what encoding/json changes without an error: an integer that is rounded because it is decoded into an
 // interface, text that is not UTF-8, and a struct without exported fields.
 type lossCheck struct {
-	hidden func(reflect.Type) // if set, is told of a struct whose fields are all lost; that is no error
+	hidden func(reflect.Type) // if set, is told of a struct whose fields are all lost, which is then no error
 	cut    func(error)        // if set, is told of text with cut characters, which is then no error
 
 	untyped bool     // the value is inside an interface
@@ -43,7 +43,10 @@ func (c lossCheck) find(v reflect.Value) error {
 		return c.refuse("the string is not valid UTF-8, and arrives changed: use []byte")
 	case c.untyped && isRoundedAsFloat(v):
 		return c.refuse("the number arrives rounded to a float64: declare its type instead of any")
-	case v.Kind() == reflect.Struct && c.hidden != nil && hasOnlyHiddenFields(v.Type()) && !v.IsZero():
+	case v.Kind() == reflect.Struct && hasOnlyHiddenFields(v.Type()) && !v.IsZero():
+		if c.hidden == nil {
+			return c.refuse(hiddenFieldsProblem(v.Type()))
+		}
 		c.hidden(v.Type())
 	}
 	parent := len(c.path)
@@ -89,14 +92,41 @@ func isCutText(s string) bool {
 	})
 }
 
-// hasOnlyHiddenFields reports whether JSON writes the struct type t as {}, because it has no exported or embedded field.
+// hasOnlyHiddenFields reports whether JSON writes the struct type t as {}, because none of its fields is exported.
 func hasOnlyHiddenFields(t reflect.Type) bool {
 	for i := range t.NumField() {
-		if field := t.Field(i); field.IsExported() || field.Anonymous {
+		if !isHidden(t.Field(i)) {
 			return false
 		}
 	}
 	return true
+}
+
+// isHidden reports whether JSON cannot see a field. The fields of an embedded struct count as those of its parent.
+func isHidden(field reflect.StructField) bool {
+	if !field.Anonymous {
+		return !field.IsExported()
+	}
+	if field.Type.Kind() == reflect.Struct && field.Tag.Get("json") == "" {
+		return hasOnlyHiddenFields(field.Type)
+	}
+	return false
+}
+
+// checkVisible returns an error if v is a struct whose data JSON cannot see, or points to one. Unlike a [lossCheck], it
+// also refuses the zero value, so that the mistake shows in the first test.
+func checkVisible(v reflect.Value) error {
+	for depth := 0; depth < maxLossDepth && (v.Kind() == reflect.Pointer || v.Kind() == reflect.Interface); depth++ {
+		v = v.Elem()
+	}
+	if v.Kind() == reflect.Struct && v.Type().Size() > 0 && !encodesItself(v.Type()) && hasOnlyHiddenFields(v.Type()) {
+		return errors.New(hiddenFieldsProblem(v.Type()))
+	}
+	return nil
+}
+
+func hiddenFieldsProblem(t reflect.Type) string {
+	return fmt.Sprintf("the type %s has no exported fields, and arrives as {}: export them, or give it the methods MarshalJSON and UnmarshalJSON", t)
 }
 
 const hiddenFieldsWarning = "client: a struct without exported fields loses its value in JSON; export the fields, or give the type the methods MarshalJSON and UnmarshalJSON"
@@ -136,7 +166,7 @@ func encodedMembers(v reflect.Value) iter.Seq2[string, reflect.Value] {
 			for i := 0; more && i < v.NumField(); i++ {
 				field := v.Type().Field(i)
 				name, options, _ := strings.Cut(field.Tag.Get("json"), ",")
-				if (field.IsExported() || field.Anonymous) && name != "-" && !strings.Contains(options, "string") {
+				if !isHidden(field) && name != "-" && !strings.Contains(options, "string") {
 					more = yield(cmp.Or(name, field.Name), v.Field(i))
 				}
 			}
