@@ -103,7 +103,7 @@ func changes() map[string]any {
 		"listen.allow_uids": []any{7}, "listen.allow_gids": []any{7}, "listen.publish_uids": []any{7}, "listen.publish_gids": []any{7},
 		"capsules[].allow_uids": []any{7}, "capsules[].allow_gids": []any{7},
 		"coordination.bucket": "b", "coordination.heartbeat_interval": "1s", "coordination.stale_after": "7s", "coordination.lease_ttl": "7s", "coordination.lead": false,
-		"dashboard.url": "https://b/", "dashboard.user_header": "B", "dashboard.proxy_secret": "bbbbbbbbbbbbbbbb", "dashboard.operators": []any{"b"},
+		"dashboard.anonymous": true, "dashboard.url": "https://b/", "dashboard.user_header": "B", "dashboard.proxy_secret": "bbbbbbbbbbbbbbbb", "dashboard.operators": []any{"b"},
 		"log.level": "warn", "log.format": "text", "metrics.top_keys": 7, "readiness.broker": false, "outbox.url": "env:B",
 		"events.max_age": "7s", "events.max_bytes": "7MiB", "queues[].subscribe": []any{"a"},
 		"queues": []any{queueWith("name", "a"), queueWith("name", "c")}, "queues[].name": "c", "queues[].revision": 7, "queues[].priority_levels": 7, "queues[].default_priority": 0,

@@ -16,7 +16,7 @@ type Config struct {
 	NATS NATS `yaml:"nats" required:"'nats: {url: nats://HOST:4222}', or 'nats: {embedded: {store_dir: ./data}}' for a server inside the agent"`
 	// The agent's sockets and addresses.
 	Listen Listen `yaml:"listen"`
-	// Access to the dashboard through a reverse proxy that signs users in.
+	// Who may open the dashboard, and its access through a reverse proxy that signs users in.
 	Dashboard Dashboard `yaml:"dashboard"`
 	// Agents find each other through a NATS bucket. Agents that share a bucket need the same `coordination` settings, except `lead`.
 	Coordination Coordination `yaml:"coordination"`

@@ -7,8 +7,10 @@ import (
 	"strings"
 )
 
-// Dashboard configures access to the dashboard through a reverse proxy.
+// Dashboard configures who may open the dashboard, and its access through a reverse proxy.
 type Dashboard struct {
+	// Lets anyone who reaches the address see statistics, tenants and job ids. Otherwise a visitor needs the link that `fairlead dashboard` prints, or a proxy that sends `proxy_secret`.
+	Anonymous bool `yaml:"anonymous"`
 	// The address at which browsers open the dashboard, such as https://ops.example.com/fairlead/. It sets the allowed host and origin, the path prefix, and the link that `fairlead dashboard` prints.
 	URL string `yaml:"url" as:"public url"`
 	// The header in which the proxy names the signed-in user. Named users can read errors. Also set `proxy_secret`.
@@ -62,7 +64,7 @@ func (d *decoder) checkDashboard(c *Config) {
 	for i, name := range s.Operators {
 		d.check(name == "" || strings.Contains(name, "*"), index(operators, i), "the value is empty or has a wildcard: write the exact name that the proxy sends")
 	}
-	d.warn(s.URL+s.UserHeader != "" && c.Listen.DashboardHTTP == "", "dashboard", "this section has no effect while listen.dashboard_http is empty")
+	d.warn((s.URL+s.UserHeader != "" || s.Anonymous) && c.Listen.DashboardHTTP == "", "dashboard", "this section has no effect while listen.dashboard_http is empty")
 }
 
 // skipsSecret reports whether the secret at the given path is not needed, and names a variable that has no value.

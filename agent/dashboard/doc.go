@@ -9,9 +9,9 @@
 //	/enter/SECRET     the sign-in link that fairlead dashboard prints
 //	/v1/queues/…      the admin socket's API, for browsers that have signed in
 //
-// The files are embedded unchanged; there is no build step. Viewing needs no sign-in, so all routes except the admin
-// API are read-only and bounded. The server also checks the Host header, to reject a foreign page whose domain name
-// resolves to this address (DNS rebinding).
+// The files are embedded unchanged; there is no build step. They are served to everyone. The data needs a session, the
+// proxy's secret or the setting dashboard.anonymous. All routes except the admin API are read-only and bounded. The
+// server also checks the Host header, to reject a foreign page whose domain name resolves to this address (DNS rebinding).
 //
 // # Operator actions
 //
@@ -31,6 +31,7 @@
 //
 // # Guarantees
 //
+//   - Without dashboard.anonymous, a request that has neither a session nor the proxy's secret gets none of the agent's data.
 //   - Only an operator can change anything, or read a job's payload, headers, output or progress.
 //   - Only operators and viewers can read a job's errors.
 //   - The page loads nothing from other origins, and runs only its own code. Its Content-Security-Policy enforces this.
@@ -42,8 +43,7 @@
 //
 // # Non-guarantees
 //
-//   - There is no TLS, and viewing needs no sign-in. Anyone who can reach the address sees tenant keys, job ids and the
-//     amount of work. The address is a loopback address unless it is configured otherwise.
+//   - There is no TLS. The address is a loopback address unless it is configured otherwise.
 //   - Browsers send a cookie to all ports of a host. If the operator visits another server with the same host name,
 //     that server could steal the session.
 package dashboard

@@ -22,6 +22,9 @@ var files embed.FS
 //go:embed page/index.html
 var indexPage string
 
+// placeholder is the text that indexPage shows until its script has data.
+const placeholder = "Waiting for the agent's first numbers…"
+
 // contentTypes maps the extensions of the embedded files to their content types. It is hard-coded, because the MIME
 // tables of hosts differ.
 var contentTypes = map[string]string{
@@ -51,7 +54,7 @@ type handler struct {
 }
 
 // route sets the security headers and checks the Host header. It then routes the request to an operator action, a
-// JSON endpoint, the sign-in or a static file.
+// JSON endpoint, the sign-in or a static file. The first two are only for visitors that it admits.
 func (h *handler) route(w http.ResponseWriter, r *http.Request) {
 	header := w.Header()
 	header.Set("Content-Security-Policy", contentSecurityPolicy)
@@ -60,63 +63,77 @@ func (h *handler) route(w http.ResponseWriter, r *http.Request) {
 	header.Set("Cross-Origin-Resource-Policy", "same-origin")
 	header.Set("Cross-Origin-Opener-Policy", "same-origin")
 	header.Set("Cache-Control", "no-store")
+	isAction, serveData := strings.HasPrefix(r.URL.Path, "/v1/queues/"), h.dataRoute(r.URL.Path) // the page needs no other admin routes
 	switch {
 	case !h.allowsHost(r.Host):
 		http.Error(w, "open the dashboard at the address in listen.dashboard_http or dashboard.url, or at localhost through a port-forward", http.StatusMisdirectedRequest)
-		return
-	case strings.HasPrefix(r.URL.Path, "/v1/queues/"): // the page needs no other admin routes
+	case (isAction || serveData != nil) && !h.admits(r):
+		askToSignIn(w)
+	case isAction:
 		h.forwardAction(w, r)
-		return
 	case r.Method != http.MethodGet && r.Method != http.MethodHead:
 		header.Set("Allow", "GET, HEAD")
 		http.Error(w, "this page is read-only: use GET or HEAD", http.StatusMethodNotAllowed)
-		return
-	case r.URL.Path == "/overview":
-		o, err := h.Overviews.Overview(r.Context())
-		if err != nil {
-			http.Error(w, "the agent's status is unavailable: "+err.Error(), http.StatusServiceUnavailable)
-			return
-		}
-		who := h.identify(r)
-		if who.signedIn() {
-			header.Set(userHeader, url.PathEscape(strings.ToValidUTF8(who.name, "?")))
-		}
-		if who.operator {
-			header.Set(mayActHeader, "yes")
-		} else {
-			o = withoutAppData(o, who)
-		}
-		writeJSON(w, o)
-		return
-	case r.URL.Path == "/history":
-		writeJSON(w, h.Overviews.History())
-		return
-	case r.URL.Path == "/workers" && h.Workers != nil:
-		writeJSON(w, h.Workers.Workers())
-		return
-	case r.URL.Path == "/tenant" && h.Tenants != nil:
-		h.serveTenant(w, r)
-		return
-	case r.URL.Path == "/profile" && h.Profiles != nil:
-		h.serveProfile(w, r)
-		return
-	case r.URL.Path == "/jobs" && h.Jobs != nil:
-		h.serveJobs(w, r)
+	case serveData != nil:
+		serveData(w, r)
+	case strings.HasPrefix(r.URL.Path, enterPath):
+		h.signIn(w, r, strings.TrimPrefix(r.URL.Path, enterPath))
+	default:
+		h.serveFile(w, r)
+	}
+}
+
+// dataRoute returns the handler of the JSON endpoint at a path, or nil if there is none.
+func (h *handler) dataRoute(urlPath string) http.HandlerFunc {
+	switch {
+	case urlPath == "/overview":
+		return h.serveOverview
+	case urlPath == "/history":
+		return func(w http.ResponseWriter, _ *http.Request) { writeJSON(w, h.Overviews.History()) }
+	case urlPath == "/workers" && h.Workers != nil:
+		return func(w http.ResponseWriter, _ *http.Request) { writeJSON(w, h.Workers.Workers()) }
+	case urlPath == "/tenant" && h.Tenants != nil:
+		return h.serveTenant
+	case urlPath == "/profile" && h.Profiles != nil:
+		return h.serveProfile
+	case urlPath == "/jobs" && h.Jobs != nil:
+		return h.serveJobs
+	}
+	return nil
+}
+
+// serveOverview responds with the overview, and tells the page who its visitor is.
+func (h *handler) serveOverview(w http.ResponseWriter, r *http.Request) {
+	o, err := h.Overviews.Overview(r.Context())
+	if err != nil {
+		http.Error(w, "the agent's status is unavailable: "+err.Error(), http.StatusServiceUnavailable)
 		return
 	}
-	if link, ok := strings.CutPrefix(r.URL.Path, enterPath); ok {
-		h.signIn(w, r, link)
-		return
+	who := h.identify(r)
+	if who.signedIn() {
+		w.Header().Set(userHeader, url.PathEscape(strings.ToValidUTF8(who.name, "?")))
 	}
-	h.serveFile(w, r)
+	if who.operator {
+		w.Header().Set(mayActHeader, "yes")
+	} else {
+		o = withoutAppData(o, who)
+	}
+	writeJSON(w, o)
 }
 
 // serveFile serves an embedded file of the page, if it has a known content type. It never lists a directory.
+//
+// The files have no data, so everyone gets them. A browser that follows a link from another site sends its session only
+// with the requests that the page then makes.
 func (h *handler) serveFile(w http.ResponseWriter, r *http.Request) {
 	file := "page" + r.URL.Path
 	if pagePaths.MatchString(r.URL.Path) {
 		w.Header().Set("Content-Type", contentTypes[".html"])
-		_, _ = io.WriteString(w, strings.ReplaceAll(indexPage, `="/`, `="`+h.publicURL().Path+"/"))
+		page := strings.ReplaceAll(indexPage, `="/`, `="`+h.publicURL().Path+"/")
+		if !h.admits(r) {
+			page = strings.Replace(page, placeholder, howToSignIn, 1)
+		}
+		_, _ = io.WriteString(w, page)
 		return
 	}
 	kind := contentTypes[path.Ext(file)]

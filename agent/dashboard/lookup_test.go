@@ -76,7 +76,7 @@ func (f failingOverviews) Overview(context.Context) (*api.Overview, error) { ret
 
 func TestOnlyOperatorsSeeTheErrorsOfDeadLetters(t *testing.T) {
 	letter := api.DeadLetter{ID: "order-17", LastError: "secret", Content: api.Content{Headers: map[string]string{"user": "secret"}}}
-	h := &handler{Options: Options{Overviews: failingOverviews{shared: &api.Overview{Queues: []api.QueueOverview{{Latest: []api.DeadLetter{letter}}}}}}}
+	h := &handler{Options: Options{Settings: anonymous{}, Overviews: failingOverviews{shared: &api.Overview{Queues: []api.QueueOverview{{Latest: []api.DeadLetter{letter}}}}}}}
 	for _, c := range []struct {
 		session string
 		secrets int

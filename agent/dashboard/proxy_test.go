@@ -76,7 +76,7 @@ func TestRolesBehindAProxy(t *testing.T) {
 		"wrong secret": {[]string{"X-User", "olga", proxySecretHeader, proxyKey[1:]}, [5]int{}, 403},
 	} {
 		for i, path := range paths {
-			if body := p.call("GET", publicRoot+path, c.headers...).Body.String(); strings.Count(body, "secret") != c.shown[i] {
+			if body := strings.ReplaceAll(p.call("GET", publicRoot+path, c.headers...).Body.String(), howToSignIn, ""); strings.Count(body, "secret") != c.shown[i] {
 				t.Errorf("%s at %s: want %d private values in %s", name, path, c.shown[i], body)
 			}
 		}

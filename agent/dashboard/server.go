@@ -43,7 +43,7 @@ type Workers interface {
 type Options struct {
 	// Address is the configured listen address, as host:port. Requests may name its host or a loopback host.
 	Address   string
-	Settings  Settings // if nil, there is no proxy
+	Settings  Settings // if nil, there is no proxy, and every visitor needs a link
 	Overviews Overviews
 	Tenants   Tenants      // if nil, /tenant is not served
 	Profiles  Profiles     // if nil, /profile is not served

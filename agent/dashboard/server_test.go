@@ -14,6 +14,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/config"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -28,13 +29,20 @@ func (fakeOverviews) History() map[string][]api.Moment {
 	return map[string][]api.Moment{"orders": {{Waiting: 17}}}
 }
 
+// anonymous provides settings that admit every visitor.
+type anonymous struct{}
+
+func (anonymous) Settings() *config.Config {
+	return &config.Config{Dashboard: config.Dashboard{Anonymous: true}}
+}
+
 func serve(t *testing.T, address string) *Server {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := Start(l, Options{Address: address, Overviews: fakeOverviews{}, Logger: hclog.NewNullLogger()})
+	s := Start(l, Options{Address: address, Settings: anonymous{}, Overviews: fakeOverviews{}, Logger: hclog.NewNullLogger()})
 	t.Cleanup(func() {
 		http.DefaultClient.CloseIdleConnections()
 		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)

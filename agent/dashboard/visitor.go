@@ -16,6 +16,11 @@ const (
 	userHeader = "Fairlead-User"
 	// linkUser stands for an operator who has opened a sign-in link, and whom no proxy names.
 	linkUser = "sign-in link"
+	// signInHeader is the response header that tells the page that the agent has refused it, and not a proxy.
+	signInHeader = "Fairlead-Sign-In"
+	// howToSignIn is all that a visitor who is not admitted gets to read.
+	howToSignIn = `To sign in, run "fairlead dashboard" where the agent runs, and open the link that it prints. ` +
+		"A proxy must send dashboard.proxy_secret. To let everyone see tenants and job ids, set dashboard.anonymous: true."
 )
 
 // visitor is the sender of a request. The zero value is anonymous, and sees nothing of a job's content.
@@ -37,11 +42,28 @@ func (h *handler) identify(r *http.Request) visitor {
 	return visitor{name: name, operator: name != "" && slices.Contains(settings.Operators, name)}
 }
 
+// admits reports whether the sender of a request may see any of the agent's data. A loopback address is not enough,
+// because all users and apps of the host share it.
+func (h *handler) admits(r *http.Request) bool {
+	settings := h.proxySettings()
+	return settings.Anonymous || h.hasSession(r) || hasProxySecret(r, settings)
+}
+
+// askToSignIn responds to a request that is not admitted.
+func askToSignIn(w http.ResponseWriter) {
+	w.Header().Set(signInHeader, "required")
+	http.Error(w, howToSignIn, http.StatusForbidden)
+}
+
+func hasProxySecret(r *http.Request, s config.Dashboard) bool {
+	return s.ProxySecret != "" && subtle.ConstantTimeCompare([]byte(r.Header.Get(proxySecretHeader)), []byte(s.ProxySecret)) == 1
+}
+
 // proxyUser returns the user whom the proxy names, or "" if the request lacks the proxy's secret. A repeated header
 // names nobody, because the proxy may have appended its value to one that the browser sent.
 func proxyUser(r *http.Request, s config.Dashboard) string {
 	names := r.Header.Values(s.UserHeader)
-	if s.ProxySecret == "" || len(names) != 1 || subtle.ConstantTimeCompare([]byte(r.Header.Get(proxySecretHeader)), []byte(s.ProxySecret)) != 1 {
+	if len(names) != 1 || !hasProxySecret(r, s) {
 		return ""
 	}
 	return names[0]

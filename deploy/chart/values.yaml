@@ -36,6 +36,7 @@ credentials:
   agent: ""
   setup: ""
   # A Secret with the key proxy-secret, for a dashboard behind a sign-in proxy. It sets config.dashboard.proxy_secret.
+  # Without a proxy, sign in with the link that "fairlead dashboard" prints in the container fairlead.
   dashboard: ""
 
 # A Secret with the URL of your PostgreSQL database. If you name one, the agents turn the rows of its outbox into jobs.

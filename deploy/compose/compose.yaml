@@ -5,6 +5,7 @@
 #   docker load -i ../../dist/fairlead_*_image_amd64.tar     # from make release
 #   docker compose up
 #   docker compose exec agent fairlead publish orders --priority high --key acme 'an order'
+#   docker compose exec agent fairlead dashboard             # prints a link that signs you in
 name: fairlead
 
 x-fairlead: &fairlead

@@ -3,7 +3,7 @@
 import { forget } from './data.js';
 import { byId, h, patch } from './dom.js';
 import { go } from './links.js';
-import { notice, tab } from './parts.js';
+import { card, empty, notice, tab } from './parts.js';
 import { ROOT } from './root.js';
 import { viewOf } from './routes.js';
 import { remember } from './trends.js';
@@ -66,10 +66,32 @@ function showVisitor(headers) {
   text(byId('user'), name && `${operator ? 'Operator' : 'Viewer'}: ${visible(name)}`);
 }
 
+/**
+ * Replaces all data with the agent's advice on how to sign in. A session ends after some hours, and when the agent restarts.
+ * @type {(advice: string) => void}
+ */
+function askToSignIn(advice) {
+  overview = undefined;
+  forget();
+  showVisitor(new Headers());
+  document.title = 'Sign in · Fairlead';
+  document.body.classList.remove('cold');
+  pill('link', 'wait', 'not signed in');
+  for (const id of ['state', 'broker']) pill(id, '', '');
+  text(byId('agent'), '');
+  patch(byId('menu'), h('nav', {}));
+  patch(byId('notices'), h('div', {}));
+  patch(byId('view'), h('main', {}, h('div', { 'data-row': 'sign-in' }, card('Sign in', '', empty(advice)))));
+}
+
 async function look() {
   const due = performance.now() + INTERVAL_MS;
   try {
     const answer = await fetch(`${ROOT}/overview`, { signal: AbortSignal.timeout(TIMEOUT_MS) });
+    if (answer.headers.has('Fairlead-Sign-In')) {
+      askToSignIn(await answer.text());
+      return;
+    }
     if (!answer.ok) throw new Error(await answer.text());
     /** @type {Overview} */
     const next = await answer.json();

@@ -302,6 +302,9 @@ func TestDevSaysWhereItsDashboardIs(t *testing.T) {
 		if got := s.agents.last.cfg.Listen.DashboardHTTP; got != c.address {
 			t.Errorf("%v: address %q, want %q", c.args, got, c.address)
 		}
+		if !s.agents.last.cfg.Dashboard.Anonymous {
+			t.Errorf("%v: the dashboard needs a sign-in", c.args)
+		}
 		if said := strings.Contains(s.out.String(), "Its dashboard is at http://"+c.address+"/\n"); said != (c.address != "") || c.address == "" && strings.Contains(s.out.String(), "dashboard") {
 			t.Errorf("%v:\n%s", c.args, s.out.String())
 		}

@@ -15,9 +15,10 @@ func (a *app) dashboardCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "dashboard",
 		Short: "Print a link that signs your browser in to the dashboard",
-		Long: `Print a sign-in link for the agent's dashboard. The dashboard is read-only until you sign in. After
-you sign in, you can see payloads, cancel jobs and set weights. You can also retry or delete dead
-letters, and pause a queue or tenant. The agent logs these actions.
+		Long: `Print a sign-in link for the agent's dashboard. The dashboard shows nothing until you sign in, except
+with --dev or dashboard.anonymous. After you sign in, you can see payloads, cancel jobs and set
+weights. You can also retry or delete dead letters, and pause a queue or tenant. The agent logs these
+actions.
 
 The link works only once, and expires after 5 minutes. The browser stays signed in for 12 hours, or
 until the agent stops.`,

@@ -95,6 +95,7 @@ func (o devOptions) loader(dir string) loader {
 			return nil, warnings, err
 		}
 		cfg.NATS.Embedded.Listen, cfg.Listen.DashboardHTTP = o.listen, o.dashboard
+		cfg.Dashboard.Anonymous = true
 		cfg.Log.Format = "text"
 		return cfg, warnings, nil
 	}

@@ -75,9 +75,12 @@ func startAgent(t *testing.T, id, nats string) *agent {
 	return startAgentWith(t, id, nats, queues)
 }
 
-// startAgentWith is startAgent with other queues.
+// startAgentWith is startAgent with other queues. Unless they come with a dashboard section, everyone may look.
 func startAgentWith(t *testing.T, id, nats, queues string) *agent {
 	t.Helper()
+	if !strings.Contains(queues, "dashboard:") {
+		queues = "dashboard: {anonymous: true}\n" + queues
+	}
 	dir, err := os.MkdirTemp("", "fl") // a socket's path must be short
 	if err != nil {
 		t.Fatal(err)

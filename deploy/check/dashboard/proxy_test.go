@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -115,9 +116,8 @@ func TestBehindNginx(t *testing.T) {
 	// Without the proxy, the user header has no effect.
 	b := open(t, a, "light")
 	b.signInAs("vera")
-	b.show(a, "/")
-	b.click("#dead a", "order-17")
-	b.reads(".timeline", "Hidden")
+	b.visit("http://" + a.address + "/")
+	b.reads("#link", "not signed in")
 	b.cannotAct()
 
 	b.visit(root + "queues/reports/dead")
@@ -155,7 +155,8 @@ func TestBehindNginx(t *testing.T) {
 	b.click("a", "Dead letters")
 	b.click("button", "Open")
 	b.reads("dialog", "the payload")
-	if problems := b.complaints(); len(problems) > 0 {
+	direct := func(problem string) bool { return strings.Contains(problem, a.address+"/fairlead/overview") } // open begins without the proxy
+	if problems := slices.DeleteFunc(b.complaints(), direct); len(problems) > 0 {
 		t.Errorf("the browser complains: %q", problems)
 	}
 

@@ -9,6 +9,7 @@ listen:
   mode: "0660"
   probes_http: ""
   dashboard_http: ":9465"     # compose.yaml publishes it on the host's loopback
+dashboard: {anonymous: true}  # for development: looking needs no sign-in
 log: {format: text}
 queues:
   - name: orders              # the app's CAPSULE in compose.yaml
