@@ -20,7 +20,10 @@ import (
 var record = flag.Bool("record", false, "record the stores that testdata/stores lacks")
 
 // storeWriters lists the commits whose stores must open.
-var storeWriters = slices.Concat([]string{harness.BeforeJournal, harness.WithLeftJobs, harness.WithLeftHeaders, harness.WithReservedFences}, harness.JournalReleases)
+var storeWriters = slices.Concat([]string{
+	harness.BeforeJournal, harness.WithLeftJobs, harness.WithLeftHeaders, harness.WithReservedFences,
+	harness.WithRestoredEnds, harness.WithBareAcks, harness.WithKeptInputs, harness.WithPausedSchedules,
+}, harness.JournalReleases)
 
 // storeTimes is the comment of a recorded store's archive.
 type storeTimes struct {

@@ -8,7 +8,7 @@ import (
 
 // built lists the releases that CI builds for each change: the first, 0.6.0 and the last two. Many tests need an agent
 // of 0.6.0, the first with steps. ".ci/run prepare" builds the same ones.
-var built = []string{"e89be54", "85292a10", "af1dab0f", "ebf332f7"}
+var built = []string{"e89be54", "85292a10", "ebf332f7", "402e2d92"}
 
 // BeforeRelease is like [Only], but also needs ALL_TESTS=1, which "make everything" sets, or FAIRLEAD_SLOW=1. It is for
 // tests that first compile a program for minutes.

@@ -25,20 +25,25 @@ const (
 	WithStepLogs   = "bc7e47d0"
 	WithAdoption   = "af1dab0f"
 	WithOutbox     = "ebf332f7"
+	WithReruns     = "402e2d92"
 )
 
 // These commits are no releases, but their stored data must keep working too. Each has introduced a format.
 const (
-	WithLeftJobs       = "5840dc46" // a stopping agent leaves its running jobs to the next one
-	WithLeftHeaders    = "282bfa6f" // its note has the headers of those jobs
-	WithReservedFences = "dabdec43" // a lease's record has the fences that its holder may give out
+	WithLeftJobs        = "5840dc46" // a stopping agent leaves its running jobs to the next one
+	WithLeftHeaders     = "282bfa6f" // its note has the headers of those jobs
+	WithReservedFences  = "dabdec43" // a lease's record has the fences that its holder may give out
+	WithRestoredEnds    = "a11330e4" // the history has batches without a leader's term
+	WithBareAcks        = "3594d8f6" // the journal marks acks that have no output
+	WithKeptInputs      = "fe5b9404" // the history keeps payloads
+	WithPausedSchedules = "c5f2b3a8" // a schedule can be paused
 )
 
 // JournalReleases lists the releases that can share a queue with the code under test. They are the commits in
 // .ci/releases.
 var JournalReleases = []string{
 	JournalV1, WithJobTable, WithErasures, WithEvents, WithSteps, WithSignals, WithFollowUps, WithSpareSlots, WithStepLogs,
-	WithAdoption, WithOutbox,
+	WithAdoption, WithOutbox, WithReruns,
 }
 
 // Rolled returns those of the given releases whose programs and rolling upgrades this run tests; see [longtest.Releases].
