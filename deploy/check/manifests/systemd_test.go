@@ -43,6 +43,14 @@ func TestSystemdTakesTheUnit(t *testing.T) {
 	}
 }
 
+func TestBothUnitsReadTheOptionalVariables(t *testing.T) {
+	for _, unit := range []string{"fairlead.service", "fairlead-backup.service"} {
+		if !strings.Contains(read(t, "systemd/"+unit), "\nEnvironmentFile=-/etc/fairlead/fairlead.env\n") {
+			t.Errorf("%s does not read /etc/fairlead/fairlead.env", unit)
+		}
+	}
+}
+
 // The agent is not started again for a wrong file, but always for a passing cause. Package release runs the unit.
 func TestTheUnitsRestarts(t *testing.T) {
 	for _, line := range []string{"StartLimitIntervalSec=0", "Restart=on-failure", "RestartPreventExitStatus=2 78"} {
