@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"net"
 
+	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/dashboard"
 	"github.com/fairlead/fairlead/agent/internal/service/node"
 	"github.com/fairlead/fairlead/agent/internal/service/relay"
@@ -58,8 +59,10 @@ func (a *Agent) listen() (err error) {
 	}
 	a.servers.app = socket.New(app, o)
 	if a.o.OutboxDB != nil {
-		a.relay = relay.New(a.o.OutboxDB, o, a.log.Named("outbox"))
+		a.relay = relay.New(relay.Table{DB: a.o.OutboxDB, Schema: a.o.OutboxSchema}, o, a.log.Named("outbox"))
 		a.reporter.Outbox = a.relay.Status
+	} else if a.o.OutboxOff != "" {
+		a.reporter.Outbox = func() (*api.OutboxStatus, []string) { return nil, []string{a.o.OutboxOff} }
 	}
 	adminSocket, err := a.openSocket(l.AdminSocket, 0o600)
 	if err != nil {

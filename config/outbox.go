@@ -66,7 +66,6 @@ func (d *decoder) checkOutbox(c *Config) {
 		}
 		return
 	}
-	d.warn(d.dev, at, "this dev agent takes the rows out of the database, and deletes their jobs when it stops: do not give it a production database")
 	text := strings.TrimSpace(string(c.Outbox.URL))
 	switch name, isVariable := strings.CutPrefix(text, "env:"); {
 	case isVariable:

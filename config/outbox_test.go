@@ -98,7 +98,7 @@ func TestOnlyTheRelayNeedsTheVariableOfTheOutbox(t *testing.T) {
 			t.Errorf("%s, in development without the variable: %v, %v", setting, err, warnings)
 		}
 		t.Setenv("OUTBOX_TEST_URL", "postgres:///shop")
-		if c, warnings, err := LoadDev(path, t.TempDir()); err != nil || c.Outbox == nil || !strings.Contains(fmt.Sprint(warnings), "production database") {
+		if c, warnings, err := LoadDev(path, t.TempDir()); err != nil || c.Outbox == nil || len(warnings) > 0 {
 			t.Errorf("%s, in development: %v, %v", setting, err, warnings)
 		}
 	}

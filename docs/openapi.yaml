@@ -1633,6 +1633,8 @@ components:
         rows_estimated: {type: boolean, description: "beyond 10,000, rows is PostgreSQL's estimate"}
         oldest_age_seconds: {type: number, description: "0 if no row waits, or if rows is absent"}
         relayed: {type: integer, format: int64, description: rows that this agent has published since it started}
+        duplicates: {type: integer, format: int64, description: "those of them that became no job, because an earlier job had the id in their options"}
+        table: {type: string, description: "the table that the relay reads, with its schema; absent while it cannot be read"}
     Durability:
       type: object
       description: queues that are stored alike

@@ -85,7 +85,10 @@ const HeaderSignals = "Fairlead-Signals"
 // together. The response echoes the header.
 const HeaderProcess = "Fairlead-Process"
 
-// OnceHeader is the application header with the token of a publish, which has at most 128 bytes. A queue stores one job
+// OnceHeader is the application header with the token of a publish, of [MaxOnce] bytes at most. A queue stores one job
 // for each token of a tenant within its dedup window, and the job's id then opens no window. The header is not stored.
 // It is an application header because every agent accepts those; see [AgentStatus.PublishTokens].
 const OnceHeader = "x-fairlead-once"
+
+// MaxOnce is the most bytes of the value of [OnceHeader].
+const MaxOnce = 128

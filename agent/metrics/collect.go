@@ -98,6 +98,7 @@ func collectOutbox(out sink, o *api.OutboxStatus) {
 	}
 	out.flag(outboxWorking, o.Working)
 	out.count(outboxRelayed, o.Relayed)
+	out.count(outboxDuplicates, o.Duplicates)
 	if o.Rows != nil {
 		out.add(outboxRows, float64(*o.Rows))
 		out.add(outboxAge, o.OldestAgeSeconds)

@@ -124,10 +124,11 @@ var (
 	sessions        = gauge("fairlead_sessions", "Open sessions.")
 	info            = gauge("fairlead_info", "Always 1. The version label identifies the agent's release.", "version")
 
-	outboxWorking = gauge("fairlead_outbox_working", "1 while the agent's relay can use the database. This and the next three need the setting outbox.")
-	outboxRows    = gauge("fairlead_outbox_rows", "Rows of the outbox that are not jobs yet. It is an estimate beyond 10,000, and absent while the table cannot be read. Each agent reports the whole table, so aggregate with max.")
-	outboxAge     = gauge("fairlead_outbox_oldest_age_seconds", "How long the oldest row of the outbox has waited (0 if none). Absent while the table cannot be read.")
-	outboxRelayed = counter("fairlead_outbox_relayed_total", "Rows of the outbox that this agent has published.")
+	outboxWorking    = gauge("fairlead_outbox_working", "1 while the agent's relay can use the database. This and the next four need the setting outbox.")
+	outboxRows       = gauge("fairlead_outbox_rows", "Rows of the outbox that are not jobs yet. It is an estimate beyond 10,000, and absent while the table cannot be read. Each agent reports the whole table, so aggregate with max.")
+	outboxAge        = gauge("fairlead_outbox_oldest_age_seconds", "How long the oldest row of the outbox has waited (0 if none). Absent while the table cannot be read.")
+	outboxRelayed    = counter("fairlead_outbox_relayed_total", "Rows of the outbox that this agent has published.")
+	outboxDuplicates = counter("fairlead_outbox_duplicates_total", "Those of them that became no job, because their tenant already had a job with their id.")
 )
 
 // These metrics come from samples of the queues, which their leaders provide.

@@ -2,16 +2,13 @@ package socket
 
 import "github.com/fairlead/fairlead/agent/api"
 
-// maxOnce is the most bytes of a publish's token.
-const maxOnce = 128
-
 // setOnce stores the token of the publish. It is not among the job's headers, so it does not count against their limits.
 func (d *draft) setOnce(value string) error {
 	if d.Once != "" {
 		return invalidHeader("header %q is given twice, with different capitalisation", api.OnceHeader)
 	}
 	d.Once = value
-	return checkText("header "+api.OnceHeader, value, maxOnce)
+	return checkText("header "+api.OnceHeader, value, api.MaxOnce)
 }
 
 // checkOnce returns an error if the publish has a token that the agent could not honour.

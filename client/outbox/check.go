@@ -87,6 +87,12 @@ func (p *problems) checkDuplicates(m *client.Message) {
 		replaces = err == nil && within > 0
 		p.addIf(!replaces, "Replace %.32q is not valid: use true, or a duration such as 5m", m.Replace)
 	}
+	for name, token := range m.Headers { // order does not matter: at most one name is valid
+		if strings.EqualFold(name, api.OnceHeader) && token != "" {
+			p.checkLength("the header "+api.OnceHeader, token, api.MaxOnce)
+			p.addIf(replaces, "a job cannot have both the header %s and Replace: remove one of them", api.OnceHeader)
+		}
+	}
 	// The agent would accept the row's id, but no other job has that id, so the option would do nothing.
 	hasID := strings.TrimSpace(m.ID) != ""
 	p.addIf(replaces && !hasID, "Replace needs an ID: give the job the ID of the job that it replaces")

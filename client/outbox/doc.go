@@ -26,6 +26,8 @@
 //     tries it again after ten seconds.
 //   - After a request without an answer, a relay leaves the table to the others until its agent answers and is connected
 //     to NATS.
+//   - A published row that row-level security keeps from being deleted is logged, and no relay publishes it again.
+//   - After an error of PostgreSQL, a relay closes that connection.
 //   - [Outbox.Stats] counts every row that is not yet a job, and a refusal does not reset a row's age.
 //   - Publish writes all of its jobs or none. If it refuses a job, the transaction remains usable.
 //   - A job keeps its options and its headers, including traceparent.
@@ -34,7 +36,8 @@
 //
 // # Non-guarantees
 //
-//   - If a job sets ID, Dedup or Replace, they decide what counts as a duplicate. The agent also forgets the id of a job
+//   - A job with the ID of an earlier job of its tenant is a duplicate, whatever its Kind, unless Dedup or Replace say
+//     otherwise. Relay logs such a row. A repeated row with Replace replaces again. The agent also forgets the id of a job
 //     that was cancelled, purged, evicted, expired or erased.
 //   - Later rows of a batch can overtake a row for which the agent returns an error. The order is also lost if a relay of
 //     another kind reads the table, or if PostgreSQL's clock steps back.

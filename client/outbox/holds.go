@@ -128,6 +128,11 @@ func (h *holds) plan(now time.Time) *skipList {
 	return skip
 }
 
+// arguments returns the lists as the first arguments of the query for the oldest rows.
+func (l *skipList) arguments() []any {
+	return []any{jsonArray(l.queues), jsonArray(l.tenants), jsonArray(l.ids)}
+}
+
 func (l *skipList) add(s scope) {
 	switch s.kind {
 	case queueScope:

@@ -2,14 +2,19 @@ package outbox
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/client"
+	"github.com/fairlead/fairlead/internal/parse"
+	"github.com/fairlead/fairlead/internal/relaywatch"
 )
 
 // Job is a job for [Outbox.Publish]. Create one with [NewJob] or [NewTypedJob].
@@ -68,6 +73,8 @@ type row struct {
 	payload, options  []byte
 	oversized         bool // the row is too large for any job, so its payload and options were not read
 	delayed           bool // the job has a delay or a start time; set by writeLine
+	// ownID is the id in the options, if another job with that id makes this one a duplicate. writeLine sets it, and kind.
+	ownID, kind string
 }
 
 // size returns how much of maxBatchBytes the row uses. A small row counts as larger, so that one budget limits both the
@@ -84,12 +91,9 @@ func (r *row) writeLine(lines *bytes.Buffer) error {
 	if r.oversized {
 		return &api.Error{Code: api.CodePayloadTooLarge, Message: "as text, the row is too large for any job: delete it, and make the payload smaller, or write its numbers with large exponents as strings"}
 	}
-	var options map[string]json.RawMessage
-	if json.Unmarshal(r.options, &options) != nil {
-		return &api.Error{Code: api.CodeBadRequest, Message: fmt.Sprintf("the options %.64q are not a JSON object", r.options)}
-	}
-	if !utf8.ValidString(r.queue) || !utf8.ValidString(r.tenant) { // JSON would change them
-		return &api.Error{Code: api.CodeBadRequest, Message: "the queue or the tenant is not valid UTF-8"}
+	options, err := r.decodeOptions()
+	if err = cmp.Or(r.checkNames(), err); err != nil {
+		return err
 	}
 	line := map[string]any{"key": r.tenant, "id": r.id, "content_type": api.TypeJSON, "data_base64": r.payload}
 	for name, value := range options {
@@ -108,30 +112,77 @@ func (r *row) writeLine(lines *bytes.Buffer) error {
 	if options["at"] != nil && options["id"] == nil && options["dedup"] == nil && options["replace"] == nil {
 		line["dedup"] = api.DedupWindow
 	}
-	if headers, ok := r.headersWithToken(options); ok {
-		line["headers"] = headers
-	}
+	r.applyDedup(line, options)
 	return json.NewEncoder(lines).Encode(line)
 }
 
-// headersWithToken returns the job's headers, with the row's id as the token of the publish. It returns false if the
-// job's id recognises a repeat of the row, if the row has a token, or if it cannot have one.
-func (r *row) headersWithToken(options map[string]json.RawMessage) (map[string]json.RawMessage, bool) {
-	text := func(name string) string { return strings.ToLower(strings.Trim(string(options[name]), `" `)) }
-	if dedup := api.Dedup(text("dedup")); dedup != api.DedupNone && dedup != api.DedupUnfinished || text("replace") != "" {
-		return nil, false
+func invalidRow(format string, args ...any) error {
+	return &api.Error{Code: api.CodeBadRequest, Message: fmt.Sprintf(format, args...)}
+}
+
+// checkNames returns an error if the row's queue or tenant cannot be sent to an agent.
+func (r *row) checkNames() error {
+	switch {
+	case len(r.queue) >= maxNameLength, len(r.tenant) >= maxNameLength:
+		return invalidRow("the queue or the tenant has %d bytes or more: correct the row, or delete it", maxNameLength)
+	case !utf8.ValidString(r.queue) || !utf8.ValidString(r.tenant): // JSON would change them
+		return invalidRow("the queue or the tenant is not valid UTF-8")
 	}
+	return nil
+}
+
+// decodeOptions returns the row's options. Some drivers encode a text again when they send it to a JSON column, so the object
+// may be within a string. The payload may then have been encoded again too.
+func (r *row) decodeOptions() (options map[string]json.RawMessage, err error) {
+	if json.Unmarshal(r.options, &options) == nil {
+		return options, nil
+	}
+	var inner, payload string
+	if json.Unmarshal(r.options, &inner) != nil || json.Unmarshal([]byte(inner), &options) != nil {
+		return nil, invalidRow("the options %.64q are not a JSON object", r.options)
+	}
+	hasData := options["data_base64"] != nil && string(options["data_base64"]) != "null"
+	if !hasData && json.Unmarshal(r.payload, &payload) == nil && json.Valid([]byte(payload)) {
+		return nil, invalidRow("the options were encoded as JSON twice, and so the payload may be a string or the JSON within it: " +
+			"insert both values as $1::text::jsonb, and correct this row")
+	}
+	return options, nil
+}
+
+// applyDedup gives the line the row's id as its token if the job's id cannot recognise a repeat of the row. It also notes
+// whether another job can make this one a duplicate.
+func (r *row) applyDedup(line map[string]any, options map[string]json.RawMessage) {
+	text := func(name string) string { return strings.Trim(string(options[name]), `" `) }
 	headers := map[string]json.RawMessage{}
+	if replaces, err := parse.Bool(cmp.Or(text("replace"), "false")); replaces || err != nil {
+		return
+	}
 	if options["headers"] != nil && json.Unmarshal(options["headers"], &headers) != nil {
-		return nil, false // the agent names the mistake
+		return // the agent names the mistake
 	}
-	for name := range headers { // order does not matter: any token decides
-		if strings.EqualFold(name, api.OnceHeader) {
-			return nil, false
+	hasToken := slices.ContainsFunc(slices.Collect(maps.Keys(headers)), func(name string) bool { return strings.EqualFold(name, api.OnceHeader) })
+	dedup := api.Dedup(strings.ToLower(text("dedup")))
+	if dedup == api.DedupUnfinished || dedup != api.DedupNone && !hasToken {
+		r.ownID, r.kind = text("id"), text("kind")
+	}
+	if !hasToken && (dedup == api.DedupNone || dedup == api.DedupUnfinished) {
+		headers[api.OnceHeader], _ = json.Marshal(r.id) // cannot fail: a string
+		line["headers"] = headers
+	}
+}
+
+// maxShownName is the most bytes of a queue or a tenant in a message. No valid name is longer.
+const maxShownName = 128
+
+// shown returns the row as messages name it.
+func (r *row) shown() relaywatch.Row {
+	cut := func(name string) string {
+		if len(name) <= maxShownName {
+			return name
 		}
+		return strings.ToValidUTF8(name[:maxShownName], "") + "…"
 	}
-	headers[api.OnceHeader], _ = json.Marshal(r.id) // cannot fail: a string
-	return headers, true
+	return relaywatch.Row{ID: r.id, Queue: cut(r.queue), Tenant: cut(r.tenant)}
 }
 
 // isSeconds reports whether an option is a duration without a unit. Rows for the Python client may have those, but the

@@ -16,7 +16,7 @@ import (
 type Outbox struct {
 	Dialect Dialect
 	Client  *client.Client // the agent that gets the jobs; nil selects the one at FAIRLEAD_SOCKET, or at the default socket
-	Logger  *slog.Logger   // gets the errors of Relay, and the warning of Publish; nil selects slog.Default
+	Logger  *slog.Logger   // gets the messages of Relay; nil selects slog.Default
 }
 
 func (o Outbox) logger() *slog.Logger { return cmp.Or(o.Logger, slog.Default()) }
@@ -34,7 +34,7 @@ const (
 func (d Dialect) statements() (*statements, error) {
 	switch d {
 	case Postgres:
-		return &postgres, nil
+		return postgres, nil
 	case SQLite:
 		return &sqlite, nil
 	}
@@ -73,7 +73,7 @@ func (tx pgxTx) ExecContext(ctx context.Context, query string, args ...any) (sql
 // If a job is not valid, Publish returns an error and does not use tx. It cannot check what depends on the agent's
 // configuration, such as the queue's existence, its priority levels, its plans and its size limit.
 //
-// If tx is a pool, such as a *sql.DB, the jobs are committed at once. The first such call of a process logs a warning.
+// If tx is a pool, such as a *sql.DB, Publish returns an error, because a rollback would not undo the jobs.
 func (o Outbox) Publish(ctx context.Context, tx Tx, jobs ...Job) error {
 	s, err := o.Dialect.statements()
 	if err != nil || len(jobs) == 0 {
@@ -88,7 +88,9 @@ func (o Outbox) Publish(ctx context.Context, tx Tx, jobs ...Job) error {
 			return fmt.Errorf("outbox: job %d of %d: %w", i+1, len(jobs), err)
 		}
 	}
-	o.warnOfPool(ctx, tx)
+	if isPool(tx) {
+		return errPool
+	}
 	if _, err := tx.ExecContext(ctx, s.insert, jsonArray(rows)); err != nil {
 		return fmt.Errorf("outbox: write to the table: %w", err)
 	}

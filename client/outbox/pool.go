@@ -1,23 +1,14 @@
 package outbox
 
 import (
-	"context"
 	"database/sql"
 	"database/sql/driver"
-	"sync/atomic"
+	"errors"
 )
 
-// poolReported is true once this process has warned that Publish got a pool.
-var poolReported atomic.Bool
-
-// warnOfPool logs a warning if tx is the first pool that Publish gets. A pool satisfies Tx, but commits each statement
-// at once. That is no error, because an app may want it.
-func (o Outbox) warnOfPool(ctx context.Context, tx Tx) {
-	if isPool(tx) && !poolReported.Swap(true) {
-		o.logger().WarnContext(ctx, "outbox: Publish got a connection pool instead of a transaction, so a rollback does not undo its jobs: "+
-			"pass the transaction, which is tx.Statement.ConnPool in GORM, and tx.Tx in Bun")
-	}
-}
+// errPool is returned for a pool, which satisfies Tx, but commits each statement at once. Nothing was written.
+var errPool = errors.New("outbox: Publish got a connection pool, so a rollback would not undo its jobs: " +
+	"pass the transaction, which is tx.Statement.ConnPool in GORM, and tx.Tx in Bun")
 
 // isPool recognises pools by their methods, because this package imports no driver. A single connection is no pool: the
 // app may have begun a transaction on it with SQL.

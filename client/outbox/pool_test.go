@@ -3,8 +3,6 @@ package outbox
 import (
 	"context"
 	"database/sql"
-	"log/slog"
-	"strings"
 	"testing"
 
 	"github.com/fairlead/fairlead/client"
@@ -31,24 +29,18 @@ func (gormPreparedTx) Commit() error                                          { 
 func (poolOfPgxDriver) Reset()                                                {}
 func (poolOfPgxDriver) Close()                                                {}
 
-func TestAPoolGetsOneWarningForEachProcess(t *testing.T) {
+func TestOnlyAPoolIsRefused(t *testing.T) {
 	for name, c := range map[string]struct {
-		tx       Tx
-		warnings int
+		tx   Tx
+		want error
 	}{
-		"database/sql":          {sqlDB{}, 1},
-		"GORM":                  {gormPreparedDB{}, 1},
-		"pgx":                   {Pgx(poolOfPgxDriver{}), 1},
-		"a transaction of GORM": {gormPreparedTx{}, 0},
-		"a connection":          {connection{}, 0},
-		"a connection of pgx":   {Pgx(connection{}), 0},
+		"database/sql":          {sqlDB{}, errPool},
+		"GORM":                  {gormPreparedDB{}, errPool},
+		"pgx":                   {Pgx(poolOfPgxDriver{}), errPool},
+		"a transaction of GORM": {gormPreparedTx{}, nil},
+		"a connection":          {connection{}, nil},
+		"a connection of pgx":   {Pgx(connection{}), nil},
 	} {
-		poolReported.Store(false)
-		var log strings.Builder
-		for range 3 {
-			box := Outbox{Dialect: Postgres, Logger: slog.New(slog.NewTextHandler(&log, nil))}
-			expect.Equal(t, name+": the error", box.Publish(t.Context(), c.tx, NewJob("mail", client.Message{Data: []byte("1")})), nil)
-		}
-		expect.Equal(t, name+": warnings", strings.Count(log.String(), "level=WARN"), c.warnings)
+		expect.Equal(t, name, Outbox{Dialect: Postgres}.Publish(t.Context(), c.tx, NewJob("mail", client.Message{Data: []byte("1")})), c.want)
 	}
 }

@@ -53,6 +53,9 @@ const (
 // payload in base64.
 func maxRowBytes(largestPayload int64) int64 { return 3*largestPayload + 1<<20 }
 
+// A row whose queue or tenant has maxNameLength characters is refused, so a read cuts those columns there.
+const maxNameLength = 1024
+
 // statements holds the SQL of one dialect. Lists are passed as JSON text, which every driver can send.
 type statements struct {
 	insert string // takes a list of [queue, tenant, payload, options]
@@ -61,51 +64,25 @@ type statements struct {
 	delete string // takes a list of ids
 	stats  string // returns the number of rows, and the age of the oldest in seconds
 
+	// Only PostgreSQL has these.
+	name  string // the table's name in SQL
+	poll  string // takes the lists of oldest, and returns whether that has a row
+	park  string // takes a list of ids, and sets those rows aside as published
+	stays string // takes a list of ids, and returns whether one of those rows would be published again
+
 	// claim makes a relay the only one at work, and reads the oldest rows. It returns a nil claim if there is no row, and
 	// errBusy if another relay is at work.
 	claim func(ctx context.Context, t *table, skip *skipList) (claim, []row, error)
 }
 
-var postgres = statements{
-	// The clock may not advance between two rows, so each row adds a microsecond. Inserting a row takes longer than that,
-	// so no row is due after the statement's end.
-	insert: `insert into outbox (due, queue, tenant, payload, options)
-		select statement_timestamp() + n * interval '1 microsecond', job->>0, job->>1, (job->>2)::jsonb, (job->>3)::jsonb
-		from json_array_elements($1::text::json) with ordinality as jobs (job, n)`,
-	// The query starts at the oldest row each time, because a transaction can commit after others that wrote later. The row
-	// locks keep out relays of other kinds. PostgreSQL evaluates "sized" only as far as it is read, so the last limit
-	// spares it from loading the payloads that do not fit. A row that is too large for any job has null in place of its
-	// texts. "offset 0" makes PostgreSQL measure each row only once.
-	oldest: fmt.Sprintf(`with oldest as (
-			select id, queue, tenant, payload, options from outbox
-			where due <= now()
-				and queue not in (select json_array_elements_text($1::text::json))
-				and queue || '/' || tenant not in (select json_array_elements_text($2::text::json))
-				and id not in (select json_array_elements_text($3::text::json)::uuid)
-			order by due limit %[1]d for update skip locked
-		), measured as (
-			select *, coalesce(%[2]s + %[3]s, $4::bigint) as bytes from oldest offset 0
-		), sized as (
-			select *, row_number() over earlier as n, sum(bytes) over earlier as total
-			from measured window earlier as (rows unbounded preceding)
-		)
-		select id::text, queue, tenant, case when bytes < $4::bigint then payload::text end, case when bytes < $4::bigint then options::text end
-		from sized limit (select n from sized where total >= %[4]d limit 1)`,
-		maxBatchRows, textBytes("payload"), textBytes("options"), maxBatchBytes),
-	sized:  true,
-	delete: `delete from outbox where id = any (array(select json_array_elements_text($1::text::json)::uuid))`,
-	stats:  `select count(*), coalesce(extract(epoch from clock_timestamp()) - extract(epoch from min(due)), 0)::float8 from outbox`,
-	claim:  claimByLock,
-}
-
 var sqlite = statements{
 	insert: `insert into outbox (queue, tenant, payload, options)
 		select value->>0, value->>1, value->>2, value->>3 from json_each(?) order by key`,
-	oldest: `select id, queue, tenant, payload, options from outbox
+	oldest: fmt.Sprintf(`select id, substr(queue, 1, %[1]d), substr(tenant, 1, %[1]d), payload, options from outbox
 		where queue not in (select value from json_each(?))
 			and queue || '/' || tenant not in (select value from json_each(?))
 			and id not in (select value from json_each(?))
-		order by seq`,
+		order by seq`, maxNameLength),
 	// SQLite reuses the seq of a deleted row, so a relay that has lost its lease must not delete by seq.
 	delete: `delete from outbox where id in (select value from json_each(?))`,
 	stats:  `select count(*), coalesce((julianday('now') - julianday(min(created))) * 86400, 0) from outbox`,
@@ -140,6 +117,7 @@ type table struct {
 	holder string // names this relay in a lease
 	// largestPayload is the size of the largest job that the agent could accept. Reading a larger row would only take memory.
 	largestPayload int64
+	parked         parkedRows
 }
 
 // querier is a *sql.DB or a *sql.Tx.
@@ -149,7 +127,7 @@ type querier interface {
 
 // read returns the oldest rows that skip does not name, as far as they fit into a batch.
 func (t *table) read(ctx context.Context, from querier, skip *skipList) (batch []row, err error) {
-	args := []any{jsonArray(skip.queues), jsonArray(skip.tenants), jsonArray(skip.ids)}
+	args := skip.arguments()
 	if t.sized {
 		args = append(args, maxRowBytes(t.largestPayload))
 	}
@@ -173,79 +151,12 @@ func (t *table) read(ctx context.Context, from querier, skip *skipList) (batch [
 // remove deletes the rows with the given ids within tx, and ends tx.
 func (t *table) remove(ctx context.Context, tx *sql.Tx, ids []string) error {
 	if len(ids) > 0 {
-		if _, err := tx.ExecContext(ctx, t.delete, jsonArray(ids)); err != nil {
+		if err := t.deleteOrPark(ctx, tx, ids); err != nil {
 			_ = tx.Rollback() // err is the cause
 			return err
 		}
 	}
 	return tx.Commit()
-}
-
-// lockOutbox takes a lock that ends with the transaction. Its first key is arbitrary, and its second tells the outboxes
-// of different schemas apart. The timeout ends the transaction of a relay that has frozen or lost its network. The other
-// settings keep the plans on the indexes, because the table's size changes faster than its statistics.
-const lockOutbox = `select pg_try_advisory_xact_lock(1179402050, 'outbox'::regclass::oid::int) from (select
-	set_config('idle_in_transaction_session_timeout', '30s', true),
-	set_config('enable_seqscan', 'off', true), set_config('enable_sort', 'off', true), set_config('jit', 'off', true)) as settings`
-
-// lock is a claim on PostgreSQL: an open transaction that holds an advisory lock.
-type lock struct {
-	*table
-	conn *sql.Conn
-	tx   *sql.Tx
-	end  context.CancelFunc // interrupts tx
-}
-
-func claimByLock(ctx context.Context, t *table, skip *skipList) (claim, []row, error) {
-	conn, err := t.db.Conn(ctx)
-	if err != nil {
-		return nil, nil, err
-	}
-	// The transaction outlives ctx, so that a relay that stops can still delete what it has published. It reads committed
-	// rows whatever the database's default is, so that it sees the deletes of the lock's previous holder.
-	held, end := context.WithCancel(context.WithoutCancel(ctx))
-	detach := context.AfterFunc(ctx, end)
-	defer detach()
-	l := &lock{table: t, conn: conn, end: end}
-	var batch []row
-	if l.tx, err = conn.BeginTx(held, &sql.TxOptions{Isolation: sql.LevelReadCommitted}); err == nil {
-		if batch, err = l.lockAndRead(ctx, skip); err == nil && len(batch) > 0 && detach() {
-			return l, batch, nil
-		}
-		// The transaction has changed nothing. Monitors count each rollback as a failure, so an idle relay commits.
-		if err == nil || errors.Is(err, errBusy) {
-			err = cmp.Or(l.tx.Commit(), err)
-		} else {
-			_ = l.tx.Rollback() // err is the cause
-		}
-	}
-	l.close()
-	return nil, nil, cmp.Or(err, ctx.Err())
-}
-
-func (l *lock) lockAndRead(ctx context.Context, skip *skipList) ([]row, error) {
-	var locked bool
-	if err := l.tx.QueryRowContext(ctx, lockOutbox).Scan(&locked); err != nil {
-		return nil, err
-	}
-	if !locked {
-		return nil, errBusy
-	}
-	return l.read(ctx, l.tx, skip)
-}
-
-// renew has nothing to do, because a batch is published within the timeout of lockOutbox.
-func (*lock) renew(context.Context) error { return nil }
-
-func (l *lock) finish(ctx context.Context, ids []string) error {
-	defer l.close()
-	defer context.AfterFunc(ctx, l.end)()
-	return l.remove(ctx, l.tx, ids)
-}
-
-func (l *lock) close() {
-	l.end()
-	_ = l.conn.Close() // fails only if the connection is closed already
 }
 
 // A lease expires after leaseTime, unless its holder renews it.

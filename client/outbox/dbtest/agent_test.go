@@ -30,6 +30,7 @@ const password = "hunter2"
 type relayingAgent struct {
 	*agent
 	url, probes string
+	variables   []string
 	admin       *client.Client
 }
 
@@ -38,9 +39,10 @@ func urlOf(d *database, role string) string {
 	return "postgis://" + role + ":" + password + "@/postgres?pool=5&keepalives=1&host=" + d.server.dir
 }
 
-// startRelayingAgent starts an agent for the database at url. listen holds more YAML fields of that section.
-func startRelayingAgent(t *testing.T, url, listen string) *relayingAgent {
-	a := &relayingAgent{agent: &agent{tb: t, dir: socketDir(t)}, url: url, probes: fmt.Sprint("127.0.0.1:", testport.Reserve(t))}
+// startRelayingAgent starts an agent for the database at url. listen holds more YAML fields of that section, and
+// variables are added to its environment.
+func startRelayingAgent(t *testing.T, url, listen string, variables ...string) *relayingAgent {
+	a := &relayingAgent{agent: &agent{tb: t, dir: socketDir(t)}, url: url, variables: variables, probes: fmt.Sprint("127.0.0.1:", testport.Reserve(t))}
 	a.Client, a.admin = client.New(filepath.Join(a.dir, "agent.sock")), client.New(filepath.Join(a.dir, "admin.sock"))
 	t.Cleanup(a.Close)
 	t.Cleanup(a.admin.Close)
@@ -62,7 +64,7 @@ func (a *relayingAgent) run() {
 	binary, err := agentBinary()
 	check(a.tb, err)
 	cmd := exec.Command(binary, "run", "--config", filepath.Join(a.dir, "fairlead.yaml"))
-	cmd.Env = append(os.Environ(), "DATABASE_URL="+a.url)
+	cmd.Env = append(append(os.Environ(), a.variables...), "DATABASE_URL="+a.url)
 	a.process = testbinary.Start(a.tb, "agent", cmd)
 	eventually(a.tb, "the agent answers", func() bool { return a.admin.WaitReady(a.tb.Context()) == nil })
 }

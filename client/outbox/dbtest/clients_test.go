@@ -155,7 +155,7 @@ func TestAClientsRowMakesOneJobIfItIsRepeated(t *testing.T) {
 		for _, job := range w.agent.jobs("rows") {
 			got[job.Key]++
 		}
-		expect.Equal(t, "jobs by tenant", got, map[string]int{"plain": 1, "delay": 1, "at": 1, "at and id": 1, "no replace": 1, "none": 2})
+		expect.Equal(t, "jobs by tenant", got, map[string]int{"plain": 1, "delay": 1, "at": 1, "at and id": 1, "no replace": 1, "none": 1})
 	})
 }
 

@@ -138,6 +138,9 @@ func TestPublishRefusesWhatTheAgentRefuses(t *testing.T) {
 	x := func(n int) string { return strings.Repeat("x", n) }
 	type m = client.Message
 	type h = map[string]string
+	conn, err := d.Conn(t.Context())
+	check(t, err)
+	defer conn.Close()
 	for i, pair := range [][2]m{ // each message is valid on the left, and just not valid on the right
 		{{Key: x(128)}, {Key: x(129)}},
 		{{Key: x(125) + "."}, {Key: x(126) + "."}},
@@ -176,11 +179,13 @@ func TestPublishRefusesWhatTheAgentRefuses(t *testing.T) {
 		{{Headers: h{"fairlead": "1"}}, {Headers: h{"fairlead-key": "1"}}},
 		{{Headers: h{"content": "1"}}, {Headers: h{"Content-Type": "text/plain"}}},
 		{{Headers: h{"encoding": "1"}}, {Headers: h{"Content-Encoding": "gzip"}}},
+		{{ID: "x", Headers: h{api.OnceHeader: x(128)}}, {ID: "x", Headers: h{api.OnceHeader: x(129)}}},
+		{{ID: "x", Headers: h{api.OnceHeader: "1"}}, {ID: "x", Replace: "true", Headers: h{"X-Fairlead-Once": "1"}}},
 	} {
 		for side, message := range pair {
 			message.Data = []byte("{}")
 			_, agentErr := a.Publish(t.Context(), "mail", message)
-			err := d.box(nil).Publish(t.Context(), d, outbox.NewJob("mail", message))
+			err := d.box(nil).Publish(t.Context(), conn, outbox.NewJob("mail", message))
 			if invalid := side == 1; (err != nil) != invalid || (agentErr != nil) != invalid {
 				t.Errorf("pair %d, side %d: the outbox says %v, and the agent says %v", i, side, err, agentErr)
 			}
@@ -191,7 +196,7 @@ func TestPublishRefusesWhatTheAgentRefuses(t *testing.T) {
 		outbox.NewJob(strings.Repeat("q", 49), m{Data: []byte("{}")}),
 		outbox.NewJob("mail", m{Data: []byte("{}"), Headers: h{"a": "1", "A": "2"}}), // a batch refuses this, but a single publish does not
 	} {
-		if d.box(nil).Publish(t.Context(), d, job) == nil {
+		if d.box(nil).Publish(t.Context(), conn, job) == nil {
 			t.Errorf("%+v was accepted", job)
 		}
 	}
@@ -225,9 +230,10 @@ func TestPublishRefusesWhatJSONBRefusesAndSparesTheTransaction(t *testing.T) {
 	expect.Equal(t, "rows", d.stats().Rows, accepted)
 }
 
-func TestAPoolStillPublishes(t *testing.T) {
+func TestAPoolIsRefused(t *testing.T) {
 	onEachDatabase(t, func(t *testing.T, d *database) {
-		check(t, d.box(nil).Publish(t.Context(), d.DB, new(ledger).next(2, "mail", "acme")...))
-		expect.Equal(t, "rows", d.stats().Rows, 2)
+		err := d.box(nil).Publish(t.Context(), d.DB, new(ledger).next(2, "mail", "acme")...)
+		expect.Equal(t, "whether the error asks for the transaction", strings.Contains(fmt.Sprint(err), "pass the transaction"), true)
+		expect.Equal(t, "rows", d.stats().Rows, 0)
 	})
 }

@@ -268,7 +268,9 @@ func TestADelayedRowThatIsPublishedAgainAfterItsTimeIsOneJob(t *testing.T) {
 func TestARelayWithNothingToDoRollsNothingBack(t *testing.T) {
 	t.Parallel()
 	d, a := newDatabase(t, outbox.Postgres), startAgent(t)
-	for _, lock := range []string{"select 1", "select pg_advisory_xact_lock(1179402050, 'outbox'::regclass::oid::int)"} { // idle, and then second in line
+	d.commit(new(ledger).next(1, "mail", "acme")...)
+	// First another kind of relay has the only row, and then this relay is second in line.
+	for _, lock := range []string{"select from outbox for update", "select pg_advisory_xact_lock(1179402050, 'outbox'::regclass::oid::int)"} {
 		tx := d.begin()
 		_, err := tx.Exec(lock)
 		check(t, err)

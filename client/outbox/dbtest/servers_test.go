@@ -152,6 +152,7 @@ type postgres struct {
 	tb       testing.TB
 	dir      string
 	settings []string
+	port     string // if the settings change it
 	process  *testbinary.Process
 }
 
@@ -215,7 +216,12 @@ func crash(server *testbinary.Process) {
 	<-server.Done()
 }
 
-func (p *postgres) url() string { return "postgresql://app@/postgres?sslmode=disable&host=" + p.dir }
+func (p *postgres) url() string {
+	if p.port != "" {
+		return "postgresql://app@/postgres?sslmode=disable&port=" + p.port + "&host=" + p.dir
+	}
+	return "postgresql://app@/postgres?sslmode=disable&host=" + p.dir
+}
 
 // database is a database with the table of the outbox.
 type database struct {

@@ -100,3 +100,35 @@ func TestAStoppedRelayFinishesItsBatchWithinFiveSeconds(t *testing.T) {
 		})
 	}
 }
+
+func TestARelaySlowsDownAfterFiveMinutesWithoutARow(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d, a, written := newDatabase(t, outbox.SQLite), startSlowAgent(t, 0), ledger{}
+		startRelay(t, d.box(a.Client), d.DB)
+		time.Sleep(time.Millisecond)
+		for _, idle := range []time.Duration{5*time.Minute - time.Second, 6 * time.Minute, 2 * time.Second} {
+			time.Sleep(idle)
+			d.commit(written.next(1, "mail", "acme")...)
+		}
+		time.Sleep(2 * time.Second)
+		a.expect(t, 3, "mail 4m59.1s", "mail 10m59.1s", "mail 11m1.1s")
+		time.Sleep(6*time.Minute + 200*time.Millisecond)
+		d.commit(written.next(1, "mail", "acme")...)
+		time.Sleep(2 * time.Second)
+		a.expect(t, 4, "mail 4m59.1s", "mail 10m59.1s", "mail 11m1.1s", "mail 17m4.1s")
+	})
+}
+
+func TestARelayBacksOffAfterErrors(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d, began := newDatabase(t, outbox.SQLite), time.Now()
+		d.exec("drop table outbox")
+		var tries []string
+		db := (&probe{step: func(string) { tries = append(tries, time.Since(began).String()) }}).database(d.driver, d.source)
+		defer db.Close()
+		stop := startRelay(t, d.box(startSlowAgent(t, 0).Client), db)
+		time.Sleep(20 * time.Second)
+		stop()
+		expect.Equal(t, "the tries", tries, []string{"0s", "1s", "3s", "7s", "12s", "17s"})
+	})
+}

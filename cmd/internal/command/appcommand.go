@@ -92,7 +92,7 @@ func (a *app) runWithCommand(ctx context.Context, f runFlags, args []string) err
 	}
 	onTerminal := isTerminal(a.stderr)
 	r := runner{
-		app: a, cfg: cfg, path: f.path, load: load, log: a.agentLogger(cfg.Log), noSetup: f.noSetup,
+		app: a, cfg: cfg, path: f.path, load: load, log: a.agentLogger(cfg.Log), noSetup: f.noSetup, dev: f.dev, relay: f.relay,
 		terminalClosed: func() bool { return onTerminal && !isTerminal(a.stderr) },
 		command:        &appCommand{path: path, args: args, readyTimeout: f.readyTimeout},
 		permanent:      !f.dev && filepath.Dir(cfg.Listen.Socket) != dir,

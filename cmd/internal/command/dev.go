@@ -41,6 +41,7 @@ type devOptions struct {
 	file      string // the configuration file, or ""
 	listen    string // host:port for NATS clients; "" opens no port
 	dashboard string // host:port of the dashboard; "" disables it
+	relay     bool   // relay the rows of the file's outbox
 }
 
 // devDashboardAddress returns the address for a dev agent's dashboard: the default address if it is free, and otherwise
@@ -74,7 +75,7 @@ func (a *app) runDev(ctx context.Context, dev devOptions) error {
 	}
 	onTerminal := isTerminal(a.stderr)
 	r := runner{
-		app: a, cfg: cfg, path: dev.file, load: dev.loader(dir), log: a.agentLogger(cfg.Log),
+		app: a, cfg: cfg, path: dev.file, load: dev.loader(dir), log: a.agentLogger(cfg.Log), dev: true, relay: dev.relay,
 		terminalClosed: func() bool { return onTerminal && !isTerminal(a.stderr) },
 		ready: func(running instance) error {
 			a.flushLog()

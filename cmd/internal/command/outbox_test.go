@@ -40,11 +40,20 @@ func TestOnlyRunReadsTheURLOfTheOutbox(t *testing.T) {
 
 func TestTheStatusHasALineForTheOutbox(t *testing.T) {
 	for want, status := range map[string]api.OutboxStatus{
-		"connecting, 0 relayed by this agent":                                                {},
+		"connecting, 0 relayed by this agent": {},
+		"working, 1 row in shop.outbox, 7 relayed by this agent, 2 of them dropped for a repeated id": {Working: true, Rows: new(int64(1)), Table: "shop.outbox", Relayed: 7, Duplicates: 2},
 		"failing, 7 relayed by this agent":                                                   {Error: "it is down", Relayed: 7},
 		"working, 0 rows in the table, 0 relayed by this agent":                              {Working: true, Rows: new(int64(0))},
 		"working, about 20000 rows in the table, the oldest for 3s, 0 relayed by this agent": {Working: true, Rows: new(int64(20_000)), RowsEstimated: true, OldestAgeSeconds: 3},
 	} {
 		expect.Equal(t, "the line", outboxLine(&status), want)
 	}
+}
+
+func TestRelayNeedsADevAgentWithAnOutbox(t *testing.T) {
+	s := newShell(t, nil)
+	s.mustRun(exitUsage, "run", "--config", "fairlead.yaml", "--relay")
+	expect.Equal(t, "whether it asks for --dev", strings.Contains(s.errs.String(), "--relay needs --dev"), true)
+	s.mustRun(exitConfig, "run", "--dev", "--no-dashboard", "--relay")
+	expect.Equal(t, "whether it asks for the setting", strings.Contains(s.errs.String(), "--relay needs the setting outbox.url"), true)
 }

@@ -4,6 +4,7 @@
 // # Guarantees
 //
 //   - The pool has one connection at most, and prepares no named statement. It therefore works through a pooler.
+//   - No connection is checked less than its URL and the variables of libpq demand.
 //   - No error or warning contains the URL, or a part of its password.
 //
 // # Non-guarantees
@@ -34,35 +35,46 @@ const (
 	connectTimeout = 10 * time.Second
 	// connectionLife makes the relay follow a host name to a new primary, even if the old one stays up as a replica.
 	connectionLife = 5 * time.Minute
+	// pingAfter is how long a connection may rest without being tested. With pgx's default, each poll of an idle relay
+	// would come with a ping.
+	pingAfter = 3 * time.Second
 )
 
-// Open returns a pool for a URL with the scheme postgresql, and the names of the parameters that it ignores. It does not
-// connect. The caller must close the pool.
-func Open(url config.Secret) (db *sql.DB, ignored []string, err error) {
-	settings, ignored, err := parse(string(url))
-	if err != nil {
-		return nil, nil, err
-	}
-	db = sql.OpenDB(connector{stdlib.GetConnector(*settings)})
-	db.SetMaxOpenConns(1)
-	db.SetConnMaxLifetime(connectionLife)
-	return db, ignored, nil
+// Database is the database that a URL names.
+type Database struct {
+	*sql.DB
+	Schema  string   // of the parameter schema, or ""
+	Ignored []string // the names of the parameters that the relay does not use
 }
 
-func parse(url string) (*pgx.ConnConfig, []string, error) {
-	url, ignored, err := normalize(url)
+// Open returns a pool for a URL with the scheme postgresql. It does not connect. The caller must close the pool.
+//
+// A security parameter that cannot be honoured is no error here. It makes each attempt to connect fail instead.
+func Open(url config.Secret) (Database, error) {
+	normal, err := normalize(string(url))
 	if err != nil {
-		return nil, nil, err
+		return Database{}, err
 	}
-	settings, err := pgx.ParseConfig(url)
+	if _, err := normal.settings(); err != nil && !errors.As(err, new(securityError)) {
+		return Database{}, err
+	}
+	db := sql.OpenDB(connector{normal})
+	db.SetMaxOpenConns(1)
+	db.SetConnMaxLifetime(connectionLife)
+	return Database{DB: db, Schema: normal.schema, Ignored: normal.ignored}, nil
+}
+
+// settings returns the settings of a connection. As libpq does, it reads the password file and the certificates each time.
+func (u *normalURL) settings() (*pgx.ConnConfig, error) {
+	settings, err := pgx.ParseConfig(u.withParameters(u.translateTLS()))
 	if err != nil {
-		return nil, nil, describeParseError(err)
+		return nil, describeParseError(err)
 	}
 	settings.DefaultQueryExecMode = pgx.QueryExecModeExec
 	settings.ConnectTimeout = cmp.Or(settings.ConnectTimeout, connectTimeout)
 	settings.RuntimeParams["application_name"] = cmp.Or(settings.RuntimeParams["application_name"], "fairlead")
 	settings.RuntimeParams["client_encoding"] = "UTF8" // whatever the database's encoding is
-	return settings, ignored, nil
+	return settings, u.enforceSecurity(&settings.Config)
 }
 
 // describeParseError returns an error without the URL, which pgx quotes. The details of a syntax error quote a part of
@@ -72,6 +84,9 @@ func describeParseError(err error) error {
 		bare := *failure
 		bare.ConnString = ""
 		if cause, ok := strings.CutPrefix(bare.Error(), "cannot parse ``: "); ok && !strings.HasPrefix(cause, "failed to parse") {
+			if concernsSecurity.MatchString(cause) {
+				return securityError("the relay cannot honour the settings for security: " + cause)
+			}
 			return fmt.Errorf("the URL cannot be used: %s", cause)
 		}
 	}
@@ -79,10 +94,17 @@ func describeParseError(err error) error {
 }
 
 // connector keeps the parts of the URL out of the errors of a connection attempt.
-type connector struct{ driver.Connector }
+type connector struct{ url *normalURL }
+
+func (connector) Driver() driver.Driver { return stdlib.GetDefaultDriver() }
 
 func (c connector) Connect(ctx context.Context) (driver.Conn, error) {
-	conn, err := c.Connector.Connect(ctx)
+	settings, err := c.url.settings()
+	if err != nil {
+		return nil, err
+	}
+	shouldPing := stdlib.OptionShouldPing(func(_ context.Context, p stdlib.ShouldPingParams) bool { return p.IdleDuration > pingAfter })
+	conn, err := stdlib.GetConnector(*settings, shouldPing).Connect(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("cannot connect: %w", causeOf(err))
 	}

@@ -1,6 +1,7 @@
 package postgres
 
 import (
+	"crypto/tls"
 	"fmt"
 	"net"
 	"os"
@@ -32,11 +33,15 @@ func TestMain(m *testing.M) {
 
 func mustParse(t *testing.T, url string) (*pgx.ConnConfig, []string) {
 	t.Helper()
-	settings, ignored, err := parse(scheme + url)
+	normal, err := normalize(scheme + url)
 	if err != nil {
 		t.Fatalf("%s: %v", url, err)
 	}
-	return settings, ignored
+	settings, err := normal.settings()
+	if err != nil {
+		t.Fatalf("%s: %v", url, err)
+	}
+	return settings, normal.ignored
 }
 
 func TestAURLIsReadAsTheAppReadsIt(t *testing.T) {
@@ -58,7 +63,7 @@ func TestOnlyTheParametersOfTheServerReachIt(t *testing.T) {
 	s, ignored := mustParse(t, "app@db/shop?pool=5&keepalives=1&schema=public&variables[a]=b&pgbouncer&client_encoding=latin1&"+
 		"default_query_exec_mode=cache_statement&options=-c+search_path=shop&app.role=relay&password=a&b=c&application_name=shop")
 	expect.Equal(t, "ignored", ignored,
-		[]string{"pool", "keepalives", "schema", "variables[a]", "pgbouncer", "client_encoding", "default_query_exec_mode", "(name not shown)"})
+		[]string{"pool", "keepalives", "variables[a]", "pgbouncer", "client_encoding", "default_query_exec_mode", "(name not shown)"})
 	expect.Equal(t, "sent", s.RuntimeParams, map[string]string{"options": "-c search_path=shop", "app.role": "relay", "application_name": "shop", "client_encoding": "UTF8"})
 	expect.Equal(t, "the mode", s.DefaultQueryExecMode, pgx.QueryExecModeExec)
 	expect.Equal(t, "the default timeout", s.ConnectTimeout, 10*time.Second)
@@ -69,6 +74,8 @@ func TestTLSFollowsLibpqAndTheSpellingsOfOtherDrivers(t *testing.T) {
 		"": "preferred", "sslmode=disable": "off", "ssl=false": "preferred", "sslmode=require": "required", "sslmode=verify-full": "verified",
 		"ssl=true": "required", "ssl=True": "required", "ssl=require": "required", "sslmode=no-verify": "required", "requiressl=1": "required",
 		"ssl=verify-full": "verified", "sslmode=verify-full&ssl=true": "verified",
+		"sslaccept=strict": "verified", "sslmode=require&sslaccept=other": "verified", "sslmode=disable&sslaccept=strict&sslcrl=x": "off",
+		"sslmode=require&sslaccept=accept_invalid_certs&sslcert=/missing.pem": "required", "sslmode=no-verify&sslrootcert=/missing.pem": "required",
 	} {
 		got := "required"
 		switch s, _ := mustParse(t, "app@db/shop?"+query); {
@@ -85,25 +92,46 @@ func TestTLSFollowsLibpqAndTheSpellingsOfOtherDrivers(t *testing.T) {
 
 func TestNoErrorHasAPartOfThePassword(t *testing.T) {
 	for url, want := range map[string]string{
-		"app:hunter/hunter@db/shop":                   "%2F",
-		"app:12/hunter@db/shop":                       "%2F",
-		"app:12/hunter?hunter=hunter@db/shop":         "%2F",
-		"app:hunter@hunter/hunter@db/shop":            "%2F",
-		"app:hunter%zzhunter@db/shop":                 "%25",
-		"app:hunter hunter@db/shop":                   "%20",
-		"db/shop?password=hunter%hunter":              "%25",
-		"app:hunter/shop":                             "invalid port",
-		"app:hunter@db/shop?sslmode=yes":              "sslmode is invalid",
-		"app:hunter@db/shop?sslrootcert=/missing.pem": "/missing.pem",
+		"app:hunter/hunter@db/shop":           "%2F",
+		"app:12/hunter@db/shop":               "%2F",
+		"app:12/hunter?hunter=hunter@db/shop": "%2F",
+		"app:hunter@hunter/hunter@db/shop":    "%2F",
+		"app:hunter%zzhunter@db/shop":         "%25",
+		"app:hunter hunter@db/shop":           "%20",
+		"db/shop?password=hunter%hunter":      "%25",
+		"app:hunter/shop":                     "invalid port",
 	} {
-		if _, _, err := Open(config.Secret(scheme + url)); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "hunter") {
+		if _, err := Open(config.Secret(scheme + url)); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "hunter") {
 			t.Errorf("%s: got %v, want %q and no password", url, err, want)
 		}
 	}
 }
 
+func TestAnUnmetDemandForSecurityFailsOnlyTheConnection(t *testing.T) {
+	for query, want := range map[string]string{
+		"sslmode=yes": "sslmode is invalid", "sslrootcert=/missing.pem": "/missing.pem", "sslcert=/missing.pem": "/missing.pem",
+		"channel_binding=yes": "channel_binding", "require_auth=yes": "require_auth", "sslcertmode=yes": "sslcertmode",
+		"sslidentity=app.p12&sslpassword=hunter": "sslidentity", "sslcrl=x": "sslcrl", "sslcrldir=x": "sslcrldir", "gssencmode=require": "gssencmode",
+		"ssl={}": "this value of ssl", "host=/missing&requirepeer=postgres": "requirepeer",
+	} {
+		normal, _ := normalize(scheme + "app:hunter@db/shop?" + query)
+		if _, err := normal.settings(); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "hunter") {
+			t.Errorf("%s: got %v, want %q and no password", query, err, want)
+		}
+		db, err := Open(config.Secret(scheme + "app:hunter@db/shop?" + query))
+		if expect.Equal(t, query+": the error of Open", err, nil); err == nil {
+			_ = db.Close()
+		}
+	}
+}
+
+func TestTheLowestVersionOfTLSIsKept(t *testing.T) {
+	s, _ := mustParse(t, "app@db/shop?ssl_min_protocol_version=TLSv1.3")
+	expect.Equal(t, "the version", s.TLSConfig.MinVersion, tls.VersionTLS13)
+}
+
 func TestAFailedConnectionNamesOnlyItsCause(t *testing.T) {
-	db, _, err := Open(config.Secret(scheme + "app:hunter@/shop?host=" + t.TempDir()))
+	db, err := Open(config.Secret(scheme + "app:hunter@/shop?host=" + t.TempDir()))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -2,6 +2,7 @@ package postgres
 
 import (
 	"errors"
+	"net/url"
 	"regexp"
 	"slices"
 	"strings"
@@ -20,12 +21,6 @@ var usedParameters = strings.Fields(`
 	krbspn krbsrvname min_protocol_version max_protocol_version
 	options application_name search_path role statement_timeout lock_timeout`)
 
-// tlsSpellings maps the ways in which other drivers ask for TLS to libpq's. Ignoring one would weaken the connection.
-var tlsSpellings = map[string]string{
-	"ssl=true": "require", "ssl=1": "require", "requiressl=1": "require", "ssl=no-verify": "require", "sslmode=no-verify": "require",
-	"ssl=require": "require", "ssl=verify-ca": "verify-ca", "ssl=verify-full": "verify-full",
-}
-
 var (
 	// customSetting matches a setting with a prefix, which every server accepts. Policies for rows often read one.
 	customSetting = regexp.MustCompile(`^[A-Za-z_]\w*(\.\w+)+$`)
@@ -34,12 +29,21 @@ var (
 
 var errStrayAt = errors.New("the URL has an @ after its host: in its user and password, write / as %2F, ? as %3F and @ as %40")
 
-// normalize returns the URL for pgx, and the names of the parameters that it has left out.
+// normalURL is a URL whose parts pgx reads as the app does.
+type normalURL struct {
+	base    string   // the URL without its parameters
+	used    []string // the parameters for pgx, as name=value with their escapes
+	schema  string
+	ignored []string          // the names of the parameters that are left out
+	others  map[string]string // the parameters that concern security, but that pgx does not know; names are in lower case
+}
+
+// normalize splits a URL, and sorts its parameters.
 //
 // A password with a slash would end up in the host, the database or a parameter, and from there in an error. Its sign is
 // an @ after the slash, so such a URL is refused.
-func normalize(url string) (_ string, ignored []string, _ error) {
-	rest := strings.TrimPrefix(url, scheme)
+func normalize(text string) (*normalURL, error) {
+	rest := strings.TrimPrefix(text, scheme)
 	authority, _, _ := strings.Cut(rest, "/")
 	userinfo := ""
 	if last := strings.LastIndexByte(authority, '@'); last >= 0 { // frameworks take the last @, and pgx the first
@@ -47,35 +51,52 @@ func normalize(url string) (_ string, ignored []string, _ error) {
 	}
 	address, query, _ := strings.Cut(rest, "?")
 	if strings.Contains(address, "@") {
-		return "", nil, errStrayAt
+		return nil, errStrayAt
 	}
-	query, ignored, err := filterQuery(query)
-	return scheme + userinfo + address + "?" + query, ignored, err
+	u := &normalURL{base: scheme + userinfo + address, others: map[string]string{}}
+	return u, u.readQuery(query)
 }
 
-// filterQuery returns the parameters that the relay uses, and the names of the others.
-func filterQuery(query string) (_ string, ignored []string, _ error) {
-	var used, implied []string
+func (u *normalURL) readQuery(query string) (err error) {
 	afterPassword := false
 	for pair := range strings.SplitSeq(query, "&") {
 		name, value, hasValue := strings.Cut(pair, "=")
-		switch mode := tlsSpellings[strings.ToLower(pair)]; {
+		switch {
 		case pair == "":
 		case strings.Contains(pair, "@") && !slices.Contains([]string{"user", "password", "sslpassword", "application_name", "options"}, name):
-			return "", nil, errStrayAt
-		case mode != "":
-			implied = append(implied, "sslmode="+mode)
+			return errStrayAt
 		case hasValue && (slices.Contains(usedParameters, name) || customSetting.MatchString(name)):
 			if name == "options" { // the encoders of forms write a space in this way
 				value = strings.ReplaceAll(value, "+", " ")
 			}
-			used = append(used, name+"="+strings.NewReplacer("=", "%3D", " ", "%20").Replace(value))
+			u.used = append(u.used, name+"="+strings.NewReplacer("=", "%3D", " ", "%20").Replace(value))
+		case hasValue && name == "schema":
+			if u.schema, err = url.QueryUnescape(value); err != nil || strings.Contains(u.schema, "\x00") {
+				return errors.New("the parameter schema cannot be read: write % as %25")
+			}
+		case slices.Contains(securityParameters, strings.ToLower(name)):
+			u.others[strings.ToLower(name)] = value
 		case afterPassword || !plainName.MatchString(name): // it may be the rest of a password that has an &
-			ignored = append(ignored, "(name not shown)")
+			u.ignored = append(u.ignored, "(name not shown)")
 		default:
-			ignored = append(ignored, name)
+			u.ignored = append(u.ignored, name)
 		}
 		afterPassword = afterPassword || strings.HasSuffix(name, "password")
 	}
-	return strings.Join(append(implied, used...), "&"), ignored, nil // the last sslmode wins
+	return nil
+}
+
+// parameter returns the value of a parameter that pgx knows, with its escapes. The last one counts.
+func (u *normalURL) parameter(name string) string {
+	for _, pair := range slices.Backward(u.used) {
+		if value, ok := strings.CutPrefix(pair, name+"="); ok {
+			return value
+		}
+	}
+	return ""
+}
+
+// withParameters returns the URL for pgx. The given parameters override its own.
+func (u *normalURL) withParameters(overrides []string) string {
+	return u.base + "?" + strings.Join(slices.Concat(u.used, overrides), "&")
 }

@@ -9,6 +9,7 @@
 //   - No failure of the database stops the relay, or makes [Service.Status] wait.
 //   - The same failure is logged at most once a minute.
 //   - A measurement of the table reads at most 10,000 rows.
+//   - The status warns if row-level security can hide rows from the relay.
 //   - [Service.Stop] lets the batch in progress finish.
 //
 // # Non-guarantees

@@ -2,7 +2,6 @@ package relay
 
 import (
 	"context"
-	"database/sql"
 	"errors"
 	"log/slog"
 	"net"
@@ -24,7 +23,7 @@ const serverName = "the agent"
 
 // Service is the agent's relay. Status and Stop are safe for concurrent use.
 type Service struct {
-	db       *sql.DB
+	table    Table
 	listener *memnet.Listener
 	server   *socket.Server
 	state    *state
@@ -34,11 +33,11 @@ type Service struct {
 	running sync.WaitGroup
 }
 
-// New returns a relay for the PostgreSQL database db. app holds the options of the app socket. The caller must call
+// New returns a relay for the given table. app holds the options of the app socket. The caller must call
 // [Service.Stop], even if it never starts the relay.
-func New(db *sql.DB, app socket.Options, log hclog.Logger) *Service {
+func New(table Table, app socket.Options, log hclog.Logger) *Service {
 	app.Allow, app.Publishers, app.Logger = socket.AllowList{}, socket.AllowList{}, log
-	s := &Service{db: db, listener: memnet.Listen(memnet.SocketBuffer), state: newState(log, app.Agent.Definition)}
+	s := &Service{table: table, listener: memnet.Listen(memnet.SocketBuffer), state: newState(log, app.Agent.Definition)}
 	s.server = socket.New(socket.Adopt(s.listener, serverName), app)
 	s.life, s.end = context.WithCancel(context.Background())
 	return s
@@ -55,13 +54,19 @@ func (s *Service) relay() {
 	agent := client.NewWithDialer(serverName, func(context.Context) (net.Conn, error) { return s.listener.Dial() })
 	defer agent.Close()
 	box := outbox.Outbox{Dialect: outbox.Postgres, Client: agent, Logger: slog.New(slog.DiscardHandler)} // the state logs each round
-	if err := box.Relay(relaywatch.With(s.life, s), s.db); err != nil {
+	if err := box.Relay(relaywatch.With(s.life, s), s.table.DB); err != nil {
 		s.Record(relaywatch.Round{Err: err})
 	}
 }
 
 // Record implements [relaywatch.Watcher].
-func (s *Service) Record(round relaywatch.Round) { s.state.recordRound(time.Now(), round) }
+func (s *Service) Record(round relaywatch.Round) {
+	round.Err = s.table.diagnose(s.life, round.Err)
+	s.state.recordRound(time.Now(), round)
+}
+
+// Table implements [relaywatch.Watcher].
+func (s *Service) Table() string { return s.table.name() }
 
 // LargestPayload implements [relaywatch.Watcher]. The limit of NATS applies to a job as it is stored, so a queue that
 // compresses can take larger payloads.
@@ -79,8 +84,9 @@ func (s *Service) LargestPayload() int64 {
 }
 
 func (s *Service) keepMeasuring() {
-	for {
-		size, err := measure(s.life, s.db)
+	for wasEmpty := true; ; {
+		size, err := s.table.measure(s.life, wasEmpty)
+		wasEmpty, err = err == nil && size.rows == 0, s.table.diagnose(s.life, err)
 		if s.life.Err() != nil {
 			return
 		}

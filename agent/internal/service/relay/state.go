@@ -37,10 +37,14 @@ type state struct {
 	saidWorking bool            // the log's last word is that the relay works
 	warnedOf    map[string]bool // the queues whose dedup_window has had its warning
 
+	securityLogged string // the last warning about row-level security; only recordSize uses it
+
 	mu         sync.Mutex
 	tried      bool   // a round has ended
 	failure    string // of the last round
 	relayed    uint64
+	duplicates uint64
+	undeleted  int64  // published rows that stay in the table
 	refusal    string // the last one
 	refusedAt  time.Time
 	size       *size  // nil until it is known, and after a measurement has failed
@@ -61,9 +65,16 @@ func (s *state) recordRound(now time.Time, round relaywatch.Round) {
 	for _, r := range round.Refusals {
 		s.log.Error("a row stays in the outbox, and will be tried again", "id", r.ID, "queue", r.Queue, "key", r.Tenant, "error", r.Err)
 	}
+	for _, d := range round.Dropped {
+		s.log.Warn(relaywatch.DroppedMessage, "id", d.ID, "queue", d.Queue, "key", d.Tenant, "job_id", d.JobID, "kind", d.Kind)
+	}
+	if round.Undeleted > 0 && s.undeleted == 0 { // only this method writes it
+		s.log.Warn(relaywatch.DescribeUndeleted(round.Undeleted))
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.tried, s.failure = true, failure
+	s.tried, s.failure, s.undeleted = true, failure, round.Undeleted
+	s.duplicates += uint64(round.Duplicates)
 	for _, rows := range round.Published {
 		s.relayed += uint64(rows)
 	}
@@ -92,8 +103,13 @@ func (s *state) warnOfWindow(queue string) {
 	}
 }
 
-// recordSize notes the result of a measurement.
+// recordSize notes the result of a measurement. Calls must not overlap.
 func (s *state) recordSize(measured size, err error) {
+	if warning := measured.security.warning; err == nil && warning != s.securityLogged {
+		if s.securityLogged = warning; warning != "" {
+			s.log.Warn(warning)
+		}
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.size, s.unmeasured = &measured, explain(err)
@@ -106,14 +122,24 @@ func (s *state) recordSize(measured size, err error) {
 func (s *state) describe(now time.Time) (status *api.OutboxStatus, warnings []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	status = &api.OutboxStatus{Error: cmp.Or(s.failure, s.unmeasured), Relayed: s.relayed}
+	status = &api.OutboxStatus{Error: cmp.Or(s.failure, s.unmeasured), Relayed: s.relayed, Duplicates: s.duplicates}
+	if s.size != nil && s.size.security.hidesAll {
+		status.Error = cmp.Or(status.Error, s.size.security.warning)
+	}
 	status.Working = s.tried && status.Error == ""
 	if status.Error != "" {
 		warnings = append(warnings, "outbox: the relay cannot use the database, and keeps trying: "+status.Error)
 	}
+	if s.undeleted > 0 {
+		warnings = append(warnings, "outbox: "+relaywatch.DescribeUndeleted(s.undeleted))
+	}
 	if s.size == nil {
 		return status, warnings
 	}
+	if security := s.size.security; security.warning != "" && !security.hidesAll {
+		warnings = append(warnings, "outbox: "+security.warning)
+	}
+	status.Table = s.size.table
 	status.Rows, status.RowsEstimated, status.OldestAgeSeconds = new(s.size.rows), s.size.estimated, s.size.oldestAge.Seconds()
 	if s.size.oldestAge >= stuckAge {
 		warning := fmt.Sprintf("outbox: a row has waited %v to become a job", s.size.oldestAge.Truncate(time.Second))
@@ -135,11 +161,10 @@ func describeRefusal(r relaywatch.Refusal) string {
 	return fmt.Sprintf("row %s for queue %.64q was not published (%s), and the log has the details", r.ID, r.Queue, cause)
 }
 
-// remedies says what to do about an error of PostgreSQL, by its SQLSTATE.
+// remedies says what to do about an error of PostgreSQL, by its SQLSTATE. For a missing table, see [Table.diagnose].
 var remedies = map[string]string{
-	"42P01": `create the table with the SQL from "fairlead outbox schema"`,
 	"42703": `the table outbox is not the one from "fairlead outbox schema"`,
-	"42501": "grant the relay's role SELECT, UPDATE and DELETE on the table outbox",
+	"42501": "grant the relay's role SELECT, UPDATE and DELETE on the table outbox, and USAGE on its schema",
 	"25006": "point outbox.url at the primary, and not at a replica",
 }
 
