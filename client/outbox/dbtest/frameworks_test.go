@@ -42,6 +42,13 @@ func needGems(t *testing.T, gems string) {
 	}
 }
 
+// goCache returns the folder into which .ci/ruby unpacks the newer versions.
+func goCache(t *testing.T) string {
+	cache, err := exec.CommandContext(t.Context(), "go", "env", "GOCACHE").Output()
+	check(t, err)
+	return strings.TrimSpace(string(cache))
+}
+
 func TestActiveJob(t *testing.T) {
 	t.Parallel()
 	needGems(t, "minitest activejob activerecord pg sqlite3")
@@ -52,9 +59,7 @@ func TestActiveJobThatDefersToTheCommit(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t)
 	needGems(t, "minitest pg sqlite3")
-	cache, err := exec.CommandContext(t.Context(), "go", "env", "GOCACHE").Output()
-	check(t, err)
-	gems := filepath.Join(strings.TrimSpace(string(cache)), "fairlead-rails-7.2")
+	gems := filepath.Join(goCache(t), "fairlead-rails-7.2")
 	folders, _ := filepath.Glob(gems + "/*/lib") // the patterns are valid
 	nested, _ := filepath.Glob(gems + "/*/lib/concurrent-ruby")
 	if len(folders) == 0 {
@@ -68,6 +73,16 @@ func TestRails(t *testing.T) {
 	longtest.Only(t)
 	needGems(t, "minitest railties activerecord actionmailer pg sqlite3 bundler")
 	runFramework(t, "ruby", "rails_test.rb")
+}
+
+func TestRailsOnANewerRuby(t *testing.T) {
+	t.Parallel()
+	longtest.Only(t)
+	bin := filepath.Join(goCache(t), "fairlead-ruby-3.3", "bin")
+	if _, err := os.Stat(bin); err != nil {
+		skipUnlessCI(t, "Ruby 3.3 is missing: run .ci/ruby")
+	}
+	runFramework(t, "env", "PATH="+bin+string(filepath.ListSeparator)+os.Getenv("PATH"), "WANT_RUBY=3.3", "ruby", "rails_test.rb")
 }
 
 func TestDjangoAndCelery(t *testing.T) {

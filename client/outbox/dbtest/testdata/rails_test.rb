@@ -28,5 +28,32 @@ class RailsTest < Minitest::Test
 
     assert_match(/rows\W+1\b/, app("bin/rails", "runner", enqueue))
     assert_equal "ReceiptJob", eventually("the job is stored") { Fairlead.jobs("default").first }.kind
+    check_each_order_of_loading if ENV.key?("WANT_RUBY")
+  end
+
+  # What runs in place of Bundler.require, and what runs in the first initializer.
+  ORDERS = [
+    ["require 'fairlead'", "ActiveRecord::Base; ActiveJob::Base"], ["require 'fairlead'", "ActiveJob::Base; ActiveRecord::Base"],
+    ["require 'fairlead/active_job'", ""], ["", "ActiveRecord::Base; ActiveJob::Base; require 'fairlead/active_job'"]
+  ].freeze
+  ENQUEUE_BOTH_WAYS = <<~RUBY
+    found = [true, false].map do |outbox|
+      Fairlead.configuration.outbox = outbox
+      ApplicationRecord.transaction do
+        id = ReceiptJob.perform_later.job_id
+        [ApplicationRecord.connection.select_value("select count(*) from outbox where options->>'id' = '\#{id}'"), Fairlead.jobs("default", id:).count]
+      end
+    end
+    p [RUBY_VERSION[/\\d+.\\d+/], found]
+  RUBY
+
+  def check_each_order_of_loading
+    application = File.read("#{@app}/config/application.rb")
+    ORDERS.each do |required, initializer|
+      File.write("#{@app}/config/application.rb", application.sub(/^Bundler.require.*/, required))
+      File.write("#{@app}/config/initializers/a.rb", initializer)
+
+      assert_includes app("bin/rails", "runner", ENQUEUE_BOTH_WAYS), [ENV.fetch("WANT_RUBY"), [[1, 0], [0, 0]]].inspect, [required, initializer]
+    end
   end
 end

@@ -40,7 +40,9 @@ end
 
 ActiveJob.extend(Fairlead::ActiveJob::Bulk) unless ActiveJob.respond_to?(:perform_all_later)
 
-ActiveSupport.on_load(:active_job) do
+# If another hook of Active Job loads this file, as the railtie's does, this block would otherwise run twice. Ruby 3.3 then lists the
+# prepended modules twice, and their methods call each other for ever.
+ActiveSupport.on_load(:active_job, run_once: true) do
   include Fairlead::ActiveJob::ConcurrencyControls unless respond_to?(:limits_concurrency)
   prepend Fairlead::ActiveJob::Verdicts
   prepend Fairlead::ActiveJob::Iteration
