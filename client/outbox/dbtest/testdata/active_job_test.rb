@@ -208,6 +208,81 @@ class EnqueueTest < OutboxCase
   end
 end
 
+# Transactions of other databases, shards and roles.
+class DatabasesTest < OutboxCase
+  class ShardedRecord < ActiveRecord::Base
+    self.abstract_class = true
+  end
+
+  ActiveRecord::Base.connection.create_database("second")
+  ActiveRecord::Base.legacy_connection_handling = false if ActiveRecord::VERSION::MAJOR < 7
+  ActiveRecord::Base.configurations = {
+    ActiveRecord::ConnectionHandling::DEFAULT_ENV.call => {
+      "one" => { "adapter" => "postgresql", "prepared_statements" => false }, "replica" => { "adapter" => "postgresql", "replica" => true },
+      "two" => { "adapter" => "postgresql", "database" => "second" }
+    }
+  }
+  ShardedRecord.connects_to shards: { default: { writing: :one, reading: :replica }, two: { writing: :two } }
+
+  def test_a_job_waits_for_the_transaction_of_another_database
+    OtherRecord.transaction { transaction { WaitingJob.perform_later("rolled back") } && raise(ActiveRecord::Rollback) }
+    OtherRecord.transaction do
+      transaction { WaitingJob.perform_later("rolled back too") && raise(ActiveRecord::Rollback) }
+      transaction { WaitingJob.perform_later("one") && (ActiveJob.perform_all_later([WaitingJob.new("many")]) || true) }
+
+      assert_empty relayed
+    end
+
+    assert_equal [["one"], ["many"]], relayed.map(&method(:arguments))
+  end
+
+  def test_a_job_that_never_waits_is_a_row_beside_another_transaction
+    OtherRecord.transaction { transaction { RetriedJob.set(queue: :unserved).perform_later && assert_equal(1, rows.size) } }
+  end
+
+  def test_a_row_joins_the_writing_transaction_while_the_app_reads
+    Fairlead.configuration.outbox = ShardedRecord
+    enqueue = ->(text) { ShardedRecord.connected_to(role: :reading) { RetriedJob.set(queue: :unserved).perform_later(text) } }
+    ShardedRecord.transaction { enqueue.call("rolled back") && raise(ActiveRecord::Rollback) }
+    ShardedRecord.transaction do
+      enqueue.call("reading")
+      ActiveRecord::Base.while_preventing_writes { WaitingJob.perform_later("no writes") }
+
+      assert_equal [2, []], [ShardedRecord.connection.select_value("select count(*) from outbox"), stored]
+    end
+
+    assert_equal [["reading"], ["no writes"]], relayed.map(&method(:arguments))
+  end
+
+  def test_the_check_names_a_shard_without_a_table_or_a_relay
+    Fairlead.configuration.outbox = ShardedRecord
+
+    assert_match(/\Ain the database two, the table public.outbox is missing/, Outbox.warnings.join)
+    ShardedRecord.connected_to(role: :writing, shard: :two) do
+      Fairlead::ActiveJob::OutboxTable.new(ShardedRecord.connection).create
+      ShardedRecord.transaction { WaitingJob.perform_later }
+      ShardedRecord.connection.execute("update outbox set due = now() - interval '1 hour'")
+    end
+
+    assert_match(/\Ain the database two, a row of public.outbox has waited/, Outbox.warnings.join)
+    relay = PG.connect(application_name: "fairlead")
+
+    assert_equal ["two"], Outbox.relay_warnings.join.scan(/no relay is connected to the database (\w+)/).flatten
+  ensure
+    relay&.close
+  end
+
+  def test_the_arguments_of_a_job_are_not_in_the_text_of_a_statement
+    statements = []
+    ActiveSupport::Notifications.subscribed(->(*, payload) { statements << payload[:sql] }, "sql.active_record") do
+      %w[first second].each { |secret| transaction { WaitingJob.perform_later(secret) } }
+    end
+
+    assert_equal 1, statements.grep(/insert/).uniq.size
+    assert_equal [["first"], ["second"]], relayed.map(&method(:arguments))
+  end
+end
+
 # The migration and the checks.
 class TableTest < OutboxCase
   def undone

@@ -8,6 +8,7 @@ from unittest import mock
 
 from harness import NO_AGENT, PATIENCE, Case, manage, repeat_rows, rows, undone
 from celery import Celery, group
+from celery.contrib.django.task import DjangoTask
 from django.db import transaction
 from shop import app
 from shop.celery_tasks import note, parent, replaced, retried, waiting
@@ -48,6 +49,24 @@ class TestCelery(Case):
                 waiting.delay_on_commit(account=self.account)
             self.assertEqual((rows(), len(self.stored())), ([], 2))
         self.assertEqual(len(self.stored()), 3)
+
+    def test_delay_on_commit_waits_for_the_default_database_beside_another_outbox(self):
+        second = Celery(broker="fairlead://", set_as_current=False, broker_transport_options={"outbox": "same"})
+        report = second.task(name="report", base=DjangoTask, queue="unserved", shared=False)(waiting.run)
+        with undone(), transaction.atomic("same"):
+            report.apply_async_on_commit(headers={"tenant": self.account})
+        with transaction.atomic():
+            with transaction.atomic("same"):
+                report.apply_async_on_commit(headers={"tenant": self.account})
+            self.assertEqual(self.relayed(), [])
+        self.assertEqual(len(self.relayed()), 1)
+
+    def test_a_transaction_that_is_marked_for_rollback_gets_no_row_and_no_error(self):
+        with transaction.atomic():
+            transaction.set_rollback(True)
+            self.send()
+            waiting.delay_on_commit(account=self.account)
+        self.assertEqual(self.relayed(), [])
 
     def test_a_repeated_row_makes_one_job(self):
         with transaction.atomic():

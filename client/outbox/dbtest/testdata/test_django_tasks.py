@@ -7,15 +7,20 @@ from unittest import mock
 
 from harness import NO_AGENT, Case, manage, repeat_rows, rows, sql, undone
 from asgiref.sync import async_to_sync
-from django.db import transaction
+from django.core.exceptions import ImproperlyConfigured
+from django.db import DatabaseError, transaction
 from django.tasks import default_task_backend
 from django.tasks.exceptions import TaskResultDoesNotExist
 from django.tasks.signals import task_enqueued
-from django.test import TestCase
+from django.test import TestCase, override_settings
 from django.utils import timezone
 from shop.tasks import echo, parent
 
 from fairlead_client import FairleadError
+
+
+def tasks(**options):
+    return {"default": {"BACKEND": "fairlead_client.django.Backend", "QUEUES": [], "OPTIONS": {"tenant": "shop.tenant_of", **options}}}
 
 
 class TestTasks(Case):
@@ -35,6 +40,41 @@ class TestTasks(Case):
             async_to_sync(echo.aenqueue)("async", account=self.account)
             self.assertEqual((len(rows()), self.stored()), (2, []))  # on_commit is set too
         self.assertEqual(self.values(), ["first", "async"])
+
+    def test_a_transaction_that_is_marked_for_rollback_gets_no_row_and_no_error(self):
+        with transaction.atomic():
+            transaction.set_rollback(True)
+            self.assertIsNone(self.enqueue().enqueued_at)
+        self.assertEqual(self.values(), [])
+
+    def test_a_failed_insert_marks_the_transaction(self):
+        confirmed = []
+        with transaction.atomic():
+            transaction.on_commit(lambda: confirmed.append("order"))
+            sql("set transaction read only")
+            self.assertRaises(DatabaseError, self.enqueue)
+        self.assertEqual(confirmed, [])
+
+    def test_by_default_a_task_waits_for_the_transaction_of_the_default_database(self):
+        with override_settings(TASKS=tasks(outbox="same")):
+            with undone():
+                self.enqueue("rolled back")
+            with transaction.atomic():
+                self.enqueue("committed")
+                self.assertEqual(self.values(), [])
+            with transaction.atomic("same"):
+                self.enqueue("rolled back with its row")
+                transaction.set_rollback(True, "same")
+        self.assertEqual(self.values(), ["committed"])
+
+    def test_two_written_aliases_must_agree(self):
+        for on_commit in ("other", "same"):
+            with override_settings(TASKS=tasks(outbox=True, on_commit=on_commit)):
+                self.assertRaisesRegex(ImproperlyConfigured, f"on_commit.*'{on_commit}'.*outbox.*'default'", self.enqueue)
+        for on_commit in ("default", False):
+            with override_settings(TASKS=tasks(outbox=True, on_commit=on_commit)):
+                self.enqueue(on_commit)
+        self.assertEqual(self.values(), ["default", False])
 
     def test_a_transaction_without_atomic_counts(self):
         transaction.set_autocommit(False)

@@ -139,8 +139,8 @@ class Backend(BaseTaskBackend):
             envelope.queue, payload, priority=envelope.priority, scale="relative", plan=envelope.plan, plan_inherited=_inherits_plan(envelope),
             **_job_options(result, envelope, lock),
         )  # fmt: skip
-        table.insert(row)
-        self._announce(result, envelope)
+        if table.insert(row):
+            self._announce(result, envelope)
 
     def _announce(self, result: TaskResult, envelope: Envelope) -> None:
         results.update(result, enqueued_at=results.local(envelope.enqueued_at))

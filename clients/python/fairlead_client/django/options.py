@@ -73,6 +73,9 @@ def read(alias: str, given: Any, queues: Iterable[str]) -> Options:
         option("plan", partial(_picker, example="plan_of")),
         option("outbox", table_for),
     )
+    if options.on_commit and options.outbox and options.on_commit != options.outbox.alias:
+        conflict = f"on_commit names the database {options.on_commit!r}, but outbox names {options.outbox.alias!r}"
+        problems.append(f"{where}: {conflict}. A task can commit with only one of them, so name the same one, or remove on_commit")
     if problems:
         raise BadOptions(*problems)
     return options

@@ -9,7 +9,9 @@ from typing import TYPE_CHECKING, Any
 from celery import current_app
 from celery.exceptions import ImproperlyConfigured
 from django.core import checks
+from django.db import DEFAULT_DB_ALIAS
 
+from . import transactions
 from .checks import check_outbox
 
 if TYPE_CHECKING:
@@ -44,7 +46,9 @@ def _send_before_commit(task_class: Any, send: str) -> None:
     @wraps(deferred)
     def on_commit(self: Any, /, *args: Any, **kwargs: Any) -> None:
         options = None if self.app.conf.task_always_eager else _options_with_outbox(self.app)
-        if options and options.open_outbox():
+        outbox = options.open_outbox() if options else None
+        # Celery waits for the default database. A row of another one could commit first, and outlive that rollback.
+        if outbox and (outbox.alias == DEFAULT_DB_ALIAS or not transactions.is_open(DEFAULT_DB_ALIAS)):
             getattr(self, send)(*args, **kwargs)
         else:
             deferred(self, *args, **kwargs)

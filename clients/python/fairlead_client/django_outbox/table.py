@@ -64,8 +64,13 @@ class Table:
         """Report whether the app has begun a transaction in the table's database."""
         return transactions.is_open(self.alias)
 
-    def insert(self, row: OutboxRow) -> None:
-        self._execute(f"insert into {self._name} (queue, tenant, payload, options) values (%s, %s, %s, %s)", *row)
+    def insert(self, row: OutboxRow) -> bool:
+        """Write a row and return True, unless the transaction is marked for rollback. A failure marks it, as one of a model's save does."""
+        if connections[self.alias].needs_rollback and self.in_transaction():
+            return False
+        with transaction.mark_for_rollback_on_error(self.alias):
+            self._execute(f"insert into {self._name} (queue, tenant, payload, options) values (%s, %s, %s, %s)", *row)
+        return True
 
     def payload_of(self, queue: str, job_id: str) -> bytes | None:
         """Return the payload of the job with this id, if it is among the newest rows."""

@@ -5,6 +5,7 @@ SECRET_KEY = "test"
 INSTALLED_APPS = ["fairlead_client.django", "fairlead_client.django_outbox"]
 DATABASES = {
     "default": {"ENGINE": "django.db.backends.postgresql", "NAME": "postgres"},
+    "same": {"ENGINE": "django.db.backends.postgresql", "NAME": "postgres"},  # with transactions of its own
     "other": {"ENGINE": "django.db.backends.sqlite3", "NAME": ":memory:"},
 }
 TASKS = {

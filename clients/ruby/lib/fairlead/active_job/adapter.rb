@@ -18,7 +18,7 @@ module ActiveJob
 
       def enqueue_at(job, timestamp)
         entry = Fairlead::ActiveJob::Entry.new(job, timestamp)
-        return Fairlead::ActiveJob::Outbox.write([entry]) if Fairlead::ActiveJob::Outbox.takes?(job)
+        return Fairlead::ActiveJob::Outbox.write([entry]) if row?(job)
 
         Fairlead::ActiveJob::AfterCommit.run(job) { routing.publish(entry) }
       end
@@ -26,7 +26,7 @@ module ActiveJob
       # Stores the jobs of each queue as one batch, and returns how many were not discarded. If some fail, it tries all and then raises.
       def enqueue_all(jobs)
         entries = jobs.map { |job| Fairlead::ActiveJob::Entry.new(job, job.scheduled_at&.to_f) }
-        rows, direct = entries.partition { |entry| Fairlead::ActiveJob::Outbox.takes?(entry.job) }
+        rows, direct = entries.partition { |entry| row?(entry.job) }
         Fairlead::ActiveJob::Outbox.write(rows)
         direct.group_by { |entry| Fairlead::ActiveJob::AfterCommit.wanted?(entry.job) }.each_value do |group|
           Fairlead::ActiveJob::AfterCommit.run(group.first.job) { routing.publish_all(group) }
@@ -46,6 +46,12 @@ module ActiveJob
       end
 
       private
+
+      # A job that waits for commits also waits for those of other databases, and so cannot be a row while one is open.
+      def row?(job)
+        outbox = Fairlead::ActiveJob::Outbox
+        outbox.takes?(job) && !(Fairlead::ActiveJob::AfterCommit.wanted?(job) && outbox.beside_another_transaction?)
+      end
 
       def routing
         @routing ||= Fairlead::ActiveJob::Routing.new

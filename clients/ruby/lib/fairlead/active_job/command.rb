@@ -126,7 +126,7 @@ module Fairlead
 
       # Only --check asks the agent: the relay may run elsewhere, and a worker would then warn at every start.
       def check_outbox
-        [*Outbox.warnings, *(Outbox.relay_warning if @check_only)].each { |text| Fairlead.logger.warn(text) }
+        [*Outbox.warnings, *(Outbox.relay_warnings if @check_only)].each { |text| Fairlead.logger.warn(text) }
       end
 
       def sidekiq_warnings(served)

@@ -16,7 +16,25 @@ module Fairlead
           pools.each(&:release_connection)
         end
 
+        # Runs the block in the writing role of a class of Active Record, with writes allowed.
+        def writing(owner, &)
+          owner.current_role == writing_role && !owner.current_preventing_writes ? yield : ::ActiveRecord::Base.connected_to(role: writing_role, &)
+        end
+
+        # Returns a writing pool, and those of the other shards of its class.
+        def shards_of(pool)
+          ::ActiveRecord::Base.connection_handler.connection_pool_list(writing_role).select { |one| class_name(one) == class_name(pool) }
+        end
+
         private
+
+        def writing_role = (::ActiveRecord.respond_to?(:writing_role) ? ::ActiveRecord : ::ActiveRecord::Base).writing_role
+
+        # Active Record has renamed this in 7.1 and in 8.0.
+        def class_name(pool)
+          config = pool.pool_config
+          config.try(:connection_descriptor)&.name || config.try(:connection_name) || config.connection_specification_name
+        end
 
         def pools
           return [] unless defined?(::ActiveRecord::Base) && !::ActiveRecord.autoload?(:Base)

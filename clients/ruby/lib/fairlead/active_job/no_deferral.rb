@@ -24,7 +24,10 @@ module Fairlead
         deferral::ActiveJobMethods.prepend(InBulk) if deferral.const_defined?(:ActiveJobMethods, false)
       end
 
-      def self.row?(job) = job.queue_adapter.is_a?(::ActiveJob::QueueAdapters::FairleadAdapter) && Outbox.takes?(job)
+      # Beside another database's transaction, Active Job decides whether the job waits. If it does not, the adapter still writes a row.
+      def self.row?(job)
+        job.queue_adapter.is_a?(::ActiveJob::QueueAdapters::FairleadAdapter) && Outbox.takes?(job) && !Outbox.beside_another_transaction?
+      end
 
       # Returns what +super+ calls in the version of a method that +owner+ defines.
       def self.behind(owner, method)

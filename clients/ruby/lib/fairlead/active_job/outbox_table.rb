@@ -37,10 +37,11 @@ module Fairlead
       # The clock may not advance between two rows, so each row adds a microsecond, which keeps their order.
       def insert(rows)
         list = JSON.generate(rows.map { |row| row.values_at(:queue, :tenant, :payload, :options) })
-        @connection.update(<<~SQL, "Fairlead outbox")
+        bound = ::ActiveRecord::Relation::QueryAttribute.new("jobs", list, ::ActiveRecord::Type::String.new)
+        @connection.update(<<~SQL, "Fairlead outbox", [bound])
           insert into #{@name} (due, queue, tenant, payload, options)
           select statement_timestamp() + n * interval '1 microsecond', job->>0, job->>1, (job->>2)::jsonb, (job->>3)::jsonb
-          from json_array_elements(#{@connection.quote(list)}::json) with ordinality as jobs (job, n)
+          from json_array_elements($1::json) with ordinality as jobs (job, n)
         SQL
       end
 
@@ -50,6 +51,9 @@ module Fairlead
 
         shadow_problem || columns_problem || overdue_problem
       end
+
+      # Whether this database has a session with the application_name that an agent's relay has by default.
+      def relay_connected? = values("select pid from pg_stat_activity where datname = current_database() and application_name = 'fairlead'").any?
 
       private
 
