@@ -91,7 +91,7 @@ func TestDjangoAndCelery(t *testing.T) {
 	if python == "" {
 		skipUnlessCI(t, "no Python with Django and Celery: export FRAMEWORKS_PYTHON=$(.ci/frameworks)")
 	}
-	for _, module := range []string{"test_django_tasks", "test_django_table", "test_celery"} {
+	for _, module := range []string{"test_django_tasks", "test_django_table", "test_celery", "test_fallback"} {
 		t.Run(module, func(t *testing.T) {
 			t.Parallel()
 			runFramework(t, python, "-m", "unittest", "-v", module)

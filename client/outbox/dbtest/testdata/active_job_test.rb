@@ -1,7 +1,9 @@
 # frozen_string_literal: true
 
 require_relative "../../../../clients/ruby/test/support/agent"
+require_relative "../../../../clients/ruby/test/support/mock_agent"
 require "logger"
+require "minitest/mock"
 require "active_record"
 require "active_job"
 
@@ -66,6 +68,16 @@ class RetriedJob < EchoJob
     return super("retried") if executions > 1
 
     ActiveRecord::Base.transaction { retry_job && raise(ActiveRecord::Rollback) }
+  end
+end
+
+# Reports the error of its retry at a full store.
+class RefusedRetryJob < EchoJob
+  def perform
+    Fairlead.stub(:publish, ->(*, **) { raise Fairlead::Error.new("broker_unavailable", "", status: 503, reason: "store_full") }) { retry_job }
+    super("retried") if executions == 1
+  rescue Fairlead::Error => e
+    super(e.code)
   end
 end
 
@@ -208,8 +220,97 @@ class EnqueueTest < OutboxCase
   end
 end
 
+# A job whose direct publish fails becomes a row.
+class FallbackTest < OutboxCase
+  def self.error(code, status = 0, reason = nil) = Fairlead::Error.new(code, "as asked", status:, reason:)
+
+  UNKNOWN = error("outcome_unknown")
+
+  def without_agent
+    Fairlead.configuration.socket = "#{new_folder}/absent.sock"
+    yield
+  ensure
+    Fairlead.configuration.socket = nil
+  end
+
+  # A publish with an unknown outcome reaches the agent.
+  def failing(error, &)
+    Fairlead.stub(:publish, ->(*given, **options) { (Fairlead.client.publish(*given, **options) if error == UNKNOWN).then { raise error } }, &)
+  end
+
+  def test_a_job_after_the_commit_or_outside_a_transaction_needs_no_agent
+    without_agent do
+      assert WaitingJob.perform_later("outside")
+      OtherRecord.transaction { WaitingJob.perform_later("after the commit") }
+      ActiveJob.perform_all_later([WaitingJob.new(1), WaitingJob.new(2)])
+    end
+
+    assert_equal ["outside", "after the commit", 1, 2], relayed.flat_map(&method(:arguments))
+  end
+
+  def test_only_an_unavailable_agent_gives_a_row
+    [self.class.error("broker_unavailable", 503, "store_full"), self.class.error("overloaded", 503)].each do |error|
+      failing(error) { WaitingJob.perform_later(error.code) }
+    end
+    failing(self.class.error("queue_full", 429)) { assert_raises(Fairlead::Error) { WaitingJob.perform_later("refused") } }
+    lines = %w[broker_unavailable queue_full].map { |code| Fairlead::BatchResult.new(error: self.class.error(code)) }
+    Fairlead.stub(:publish_batch, lines) do
+      assert_match "1 of 2 jobs", assert_raises(Fairlead::Error) { ActiveJob.perform_all_later(WaitingJob.new(1), WaitingJob.new(2)) }.message
+    end
+
+    assert_equal ["broker_unavailable", "overloaded", 1], relayed.flat_map(&method(:arguments))
+  end
+
+  def test_an_unknown_outcome_gives_one_job
+    jobs = failing(UNKNOWN) { [WaitingJob.perform_later, WaitingJob.set(wait: 1.hour).perform_later] }
+
+    assert_equal jobs.map(&:job_id), relayed.map(&:id)
+  end
+
+  def test_an_unknown_outcome_at_an_older_agent_gives_no_row
+    Fairlead.configuration.socket = MockAgent.new(MockAgent.answer(200, "{}"), MockAgent.refusal(504, "outcome_unknown")).path
+
+    assert_equal "outcome_unknown", assert_raises(Fairlead::Error) { WaitingJob.perform_later }.code
+    Fairlead.configuration.socket = nil
+
+    assert_empty relayed
+  end
+
+  def test_a_revoked_job_and_a_test_get_the_error
+    without_agent do
+      revoked = Fairlead::Outage::Run.new.tap { |run| run.ended = true }
+      Fairlead::RunningDelivery.with("token", revoked) { assert_raises(Fairlead::Error) { WaitingJob.perform_later } }
+      transaction(joinable: false) { assert_raises(Fairlead::Error) { WaitingJob.perform_later } }
+    end
+
+    assert_empty relayed
+  end
+
+  def test_a_retry_gets_the_error
+    working(Fairlead::ActiveJob.worker(concurrency: 1, helper: false)) do
+      RefusedRetryJob.perform_later
+
+      assert_equal ["broker_unavailable", name], EchoJob::RAN.pop
+    end
+  end
+
+  def test_the_agents_error_is_raised_if_the_database_fails_too
+    Fairlead.configuration.outbox_schema = "missing"
+
+    without_agent { assert_equal "no_agent", assert_raises(Fairlead::Error) { WaitingJob.perform_later }.code }
+  end
+
+  def test_a_job_that_is_enqueued_twice_runs_twice
+    job = WaitingJob.new
+    transaction { 2.times { job.enqueue } }
+
+    assert_equal 2, relayed.size
+  end
+end
+
 # Transactions of other databases, shards and roles.
 class DatabasesTest < OutboxCase
+  # Has two shards, and a replica of the first.
   class ShardedRecord < ActiveRecord::Base
     self.abstract_class = true
   end

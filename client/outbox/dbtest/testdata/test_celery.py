@@ -93,9 +93,10 @@ class TestCelery(Case):
         send = f"with atomic(): waiting.apply_async(kwargs=dict(account={self.account!r}), priority=9)"
         script = f"from django.db.transaction import atomic\nfrom shop.celery_tasks import waiting\n{send}\n"
         self.assertEqual(manage("shell", "-v0", "-c", script, socket=NO_AGENT), (0, ""))
-        code, output = manage("shell", "-v0", "-c", script + "waiting.delay()", socket=NO_AGENT)
+        plain = "waiting.app.producer_pool.acquire().publish({}, routing_key='unserved')"
+        code, output = manage("shell", "-v0", "-c", script + plain, socket=NO_AGENT)
         self.assertEqual(code, 1)
-        self.assertRegex(output, "Unavailable: no_agent")
+        self.assertRegex(output, "no_agent")
         self.assertEqual([job.priority for job in self.relayed()], [4, 4])
 
     def test_other_messages_are_published_directly(self):

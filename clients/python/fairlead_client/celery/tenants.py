@@ -28,7 +28,7 @@ class Call(NamedTuple):
     name: str
     args: Sequence[Any]
     kwargs: Mapping[str, Any]
-    options: Mapping[str, Any]  #: after routing
+    options: dict[str, Any]  #: after routing
 
 
 def picker(app: Any) -> Picker | None:

@@ -17,7 +17,7 @@ from .errors import Unavailable, translated
 from .inbox import Inbox
 from .listeners import Listener
 from .options import DRIVER, Options
-from .outgoing import publish_arguments, within_timeout
+from .outgoing import is_sending_task, publish_arguments, within_timeout
 
 
 class Transport(virtual.Transport):
@@ -60,7 +60,8 @@ class Transport(virtual.Transport):
         return {}
 
     def establish_connection(self) -> Any:
-        if not self.options.open_outbox():  # a row needs no agent, and a direct publish reports its absence itself
+        # A row needs no agent, and a direct publish reports its absence itself.
+        if not (self.options.outbox and (self.options.outbox.in_transaction() or is_sending_task())):
             with translated(), within_timeout(publish_arguments()):
                 shared(self.options.socket).call("GET", "/v1/status")
         self._pid = os.getpid()

@@ -26,10 +26,11 @@ from ..adapter import locks, tenants
 from ..adapter.queues import MAX_NAME, Queue
 from ..aio import in_thread
 from ..django_outbox import transactions
-from ..django_outbox.table import Table
+from ..django_outbox.fallback import Send, is_temporary
 from ..errors import FairleadError
 from ..lookup import job
 from ..outages import pause
+from ..rows import OutboxRow
 from ..values import ANY_TENANT, Name
 from . import options, plans, results
 from .checks import check_settings
@@ -85,7 +86,8 @@ class Backend(BaseTaskBackend):
         payload = envelope.encode()  # now, so that a bad argument fails before the commit
         store = partial(self._store, result, envelope, payload, lock)
         if self.config.outbox and self.config.outbox.in_transaction():
-            self._write_row(self.config.outbox, result, envelope, payload, lock)
+            if self.config.outbox.insert(self._row(result, envelope, payload, lock)):
+                self._announce(result, envelope)
         elif self.config.on_commit:
             transaction.on_commit(store, using=self.config.on_commit)
         elif self.config.on_commit is None and transactions.runs_commit_hooks(DEFAULT_DB_ALIAS):
@@ -113,13 +115,18 @@ class Backend(BaseTaskBackend):
         return envelope.plan
 
     def _store(self, result: TaskResult, envelope: Envelope, payload: bytes, lock: locks.Lock) -> None:
-        def publish() -> None:
+        def publish(**more: Any) -> None:
             self.config.queue_names.publish(
                 envelope.queue, payload, level=partial(level_of, envelope.priority) if envelope.priority else None,
-                plan=self._plan_in_queue(envelope), **_job_options(result, envelope, lock),
+                plan=self._plan_in_queue(envelope), **_job_options(result, envelope, lock), **more,
             )  # fmt: skip
 
-        self._keep_trying(publish)  # the id makes a repeat safe
+        if self.config.outbox:
+            send = Send(self.config.outbox, self.config.socket)
+            row = partial(self._row, result, envelope, payload, lock, headers=send.headers)
+            self._keep_trying(partial(send.publish_or_write, partial(publish, headers=send.headers), row))
+        else:
+            self._keep_trying(publish)  # the id makes a repeat safe
         self._announce(result, envelope)
 
     def _keep_trying(self, call: Callable[[], None]) -> None:
@@ -134,13 +141,11 @@ class Backend(BaseTaskBackend):
                 if not is_temporary(error) or time.monotonic() >= end or not pause(RETRY_PAUSE):
                     raise (unknown or error) from None  # a later refusal does not prove that nothing was stored
 
-    def _write_row(self, table: Table, result: TaskResult, envelope: Envelope, payload: bytes, lock: locks.Lock) -> None:
-        row = self.config.queue_names.row(
+    def _row(self, result: TaskResult, envelope: Envelope, payload: bytes, lock: locks.Lock, **more: Any) -> OutboxRow:
+        return self.config.queue_names.row(
             envelope.queue, payload, priority=envelope.priority, scale="relative", plan=envelope.plan, plan_inherited=_inherits_plan(envelope),
-            **_job_options(result, envelope, lock),
+            **_job_options(result, envelope, lock), **more,
         )  # fmt: skip
-        if table.insert(row):
-            self._announce(result, envelope)
 
     def _announce(self, result: TaskResult, envelope: Envelope) -> None:
         results.update(result, enqueued_at=results.local(envelope.enqueued_at))
@@ -192,11 +197,6 @@ async def _in_sync_thread(call: Callable[[], TaskResult]) -> TaskResult:
         return await sync_to_async(run, thread_sensitive=True)()
 
     return await in_thread(call, offload)
-
-
-def is_temporary(error: FairleadError) -> bool:
-    """Report whether a call may succeed once the agent has started, or has reached NATS."""
-    return error.code in ("no_agent", "outcome_unknown") or error.status == 503
 
 
 def level_of(priority: int, queue: Queue) -> int:

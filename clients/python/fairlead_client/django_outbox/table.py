@@ -4,10 +4,12 @@
 from __future__ import annotations
 
 from base64 import b64decode
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
 from typing import Any
 
 from django.conf import settings
-from django.core.exceptions import ImproperlyConfigured
+from django.core.exceptions import ImproperlyConfigured, SynchronousOnlyOperation
 from django.db import DEFAULT_DB_ALIAS, connections, transaction
 
 from ..rows import OutboxRow
@@ -71,6 +73,19 @@ class Table:
         with transaction.mark_for_rollback_on_error(self.alias):
             self._execute(f"insert into {self._name} (queue, tenant, payload, options) values (%s, %s, %s, %s)", *row)
         return True
+
+    def commit(self, row: OutboxRow) -> bool:
+        """Write a row outside any transaction, and return True. Return False if it would not commit at once, as in a TestCase."""
+        connection = connections[self.alias]
+        try:
+            return not connection.in_atomic_block and bool(connection.get_autocommit()) and self.insert(row)
+        except SynchronousOnlyOperation:  # a coroutine sends a Celery task, and Django keeps its event loop from the database
+            with ThreadPoolExecutor(1) as thread:
+                return thread.submit(self._commit_and_close, row).result()
+
+    def _commit_and_close(self, row: OutboxRow) -> bool:
+        with closing(connections[self.alias]):
+            return self.commit(row)
 
     def payload_of(self, queue: str, job_id: str) -> bytes | None:
         """Return the payload of the job with this id, if it is among the newest rows."""

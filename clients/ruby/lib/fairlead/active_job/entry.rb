@@ -1,6 +1,7 @@
 # frozen_string_literal: true
 
 require "concurrent/map"
+require "securerandom"
 require_relative "lock"
 require_relative "mail"
 require_relative "tenant"
@@ -13,6 +14,7 @@ module Fairlead
       PLAN = "fairlead_plan" # nor its plan
       PLACED = "fairlead_placed" # marks a payload whose queue_name is the agent's, which queue_names must not map
       RETRY_HEADERS = { "x-fairlead-retry" => "1" }.freeze # lets an operator wake the delayed job
+      ONCE_HEADER = "x-fairlead-once"
       MAX_KIND = 128 # bytes
       MAX_LEVELS = 100
       MERGING = Concurrent::Map.new # the queues that this process has warned of, because they merge priorities
@@ -52,9 +54,15 @@ module Fairlead
         @message.merge(priority: level)
       end
 
+      # Gives the job a token, by which the agent recognises a repeat of this enqueue instead of by the job's id.
+      def add_token
+        @message[:headers] = { ONCE_HEADER => SecureRandom.uuid }.merge(@message[:headers] || {})
+      end
+
       # Returns the job as a row of the outbox. The agent may be down, so the row leaves the level and an inherited plan for it to resolve.
-      # A relay may repeat a row, so its id must make a repeat a duplicate.
+      # A relay may repeat a row, so it has a token. For an agent that ignores tokens, its id must make a repeat a duplicate.
       def row
+        add_token
         options = @message.except(:data).merge(priority: @priority.is_a?(Numeric) ? @priority.clamp(-1, MAX_LEVELS).floor : @priority)
         options[:dedup] = :window if options[:dedup] == :none
         marks = {}

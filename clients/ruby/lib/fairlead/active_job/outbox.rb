@@ -6,13 +6,14 @@ require_relative "outbox_table"
 
 module Fairlead
   module ActiveJob
-    # Writes jobs to the table +outbox+ while the database that the setting +outbox+ names has an open transaction.
+    # Writes jobs to the table +outbox+ while the database that the setting +outbox+ names has an open transaction, or for Fallback.
     module Outbox
       class << self
-        # Whether the job can become a row now. A retry never does: the error that causes it may roll the transaction back.
-        def takes?(job)
-          !Fairlead.configuration.outbox.nil? && !transaction_connection.nil? && !Execution.current&.runs?(job)
-        end
+        # Whether the job may ever become a row. A retry never does: the error that causes it may roll the transaction back.
+        def covers?(job) = !Fairlead.configuration.outbox.nil? && !Execution.current&.runs?(job)
+
+        # Whether the job can become a row of an open transaction.
+        def takes?(job) = covers?(job) && !transaction_connection.nil?
 
         # Whether another database has a transaction open. A row could commit before it, and outlive its rollback.
         def beside_another_transaction? = (Database.in_transaction - [transaction_connection]).any?
@@ -24,6 +25,19 @@ module Fairlead
           rows = entries.map(&:row)
           as_writer { |pool| OutboxTable.new(pool.active_connection?).insert(rows) }
           entries.each { |entry| entry.record(nil) }
+        end
+
+        # Writes the jobs outside any transaction, and returns true. It returns false if one is open, such as that around a test.
+        def commit(entries)
+          rows = entries.map(&:row)
+          as_writer do |pool|
+            pool.with_connection do |connection|
+              next false if connection.transaction_open?
+
+              OutboxTable.new(connection).insert(rows)
+              true
+            end
+          end
         end
 
         # Raises Error unless the setting names a database of PostgreSQL. It does not connect.

@@ -1,5 +1,7 @@
 # frozen_string_literal: true
 
+require_relative "fallback"
+
 module Fairlead
   module ActiveJob
     # Publishes jobs to the agent's queue for their name, at a level that the queue has.
@@ -26,15 +28,16 @@ module Fairlead
 
       def initialize
         @levels = {}
+        @fallback = Fallback.new
       end
 
       def publish(entry)
         publish_all([entry])
       end
 
-      # Tries every job, and raises the first error if any was not stored.
+      # Tries every job, and raises the first error if any was neither stored nor written to the outbox.
       def publish_all(entries)
-        results = entries.group_by(&:queue).flat_map { |queue, group| group.zip(store(queue, group)) }
+        results = @fallback.around(entries) { entries.group_by(&:queue).flat_map { |queue, group| group.zip(store(queue, group)) } }
         results.each { |entry, result| entry.record(result.error, duplicate: result.duplicate) }
         failures = results.filter_map { |entry, result| [entry, result.error] if result.error }
         raise failure(*failures.first, failures.size, entries.size) unless failures.empty?

@@ -17,9 +17,10 @@ from django.db import connections
 from django.tasks import DEFAULT_TASK_BACKEND_ALIAS, task_backends
 
 from ....connection import shared
+from ....django_outbox.fallback import is_temporary
 from ....errors import FairleadError, seconds
 from ....worker import Worker, run
-from ...backend import Backend, is_temporary
+from ...backend import Backend
 from ...checks import check_queues
 from ...runner import Runner
 
