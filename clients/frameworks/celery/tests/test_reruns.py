@@ -1,8 +1,11 @@
 """What fairlead rerun does to a task's results, its chain and its chord."""
 
+import json
+from functools import partial
+
 from celery import chord, group, uuid
 from fairlead_client import FairleadError
-from world import World, until
+from world import World, long, until
 
 KEPT = {"history": {"max_age": "1h", "max_payload": "64KiB"}}
 
@@ -84,3 +87,18 @@ class Reruns(World):
             group(member, self.reader()).delay()
             self.rerun(member, "2")
             self.assertEqual(self.value(member), 2)
+
+    @long
+    def test_a_copy_waits_while_its_results_cannot_be_deleted(self):
+        task = self.reader()
+        task.delay()
+        self.ended(task)
+        self.file.write_text("2")
+        allow = partial(self.app.backend.client.execute_command, "ACL", "SETUSER", "default")
+        allow("-del")
+        self.addCleanup(allow, "+del")
+        self.admin("POST", "/v1/queues/celery/rerun", {"id": task.id})
+        until("the copy is put off", lambda: "could not be deleted" in json.dumps(self.admin("GET", f"/v1/queues/celery/jobs?id={task.id}")))
+        self.assertEqual((self.value(task), len(self.notes("start", self.file.name))), (1, 1))
+        allow("+del")
+        until("the copy has stored its result", lambda: self.app.backend.get_task_meta(task.id, cache=False)["result"] == 2)
