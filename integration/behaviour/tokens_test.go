@@ -108,3 +108,18 @@ func TestATokenThatCannotBeHonouredIsRefused(t *testing.T) {
 		}
 	})
 }
+
+// A cluster checks a write in other code than a single server does, and a token's lookup depends on the order of those checks.
+func TestATokenHoldsInAFullReplicatedQueue(t *testing.T) {
+	harness.Slow(t)
+	harness.Parallel(t)
+	a := harness.StartAgent(t, harness.Settings{NATS: harness.StartCluster(t).URL, YAML: "queues: [{name: jobs, storage: {replicas: 3}, limits: {max_messages: 3, overflow: ring}}]\n"})
+	at := time.Now().Add(time.Hour).Format(time.RFC3339)
+	for _, isRepeat := range []bool{false, true} {
+		harness.Equal(t, "the delayed job is a duplicate", publishToken(a, "delayed", "window", api.HeaderAt, at).Duplicate, isRepeat)
+		for i := range 5 {
+			harness.Equal(t, "a job is a duplicate", publishToken(a, fmt.Sprint(i), "window").Duplicate, isRepeat)
+		}
+	}
+	harness.Equal(t, "the due repeat is a duplicate", publishToken(a, "delayed", "window", api.HeaderAt, "2020-01-01T00:00:00Z").Duplicate, true)
+}
