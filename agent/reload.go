@@ -110,6 +110,7 @@ func changesNeedingRestart(old, new *config.Config) []string {
 		// applyLocked warns about a changed TTL.
 		coordination.Replicas, coordination.LeaseTTL = old.Coordination.Replicas, old.Coordination.LeaseTTL
 	}
+	coordination.LeaseTTLSet = old.Coordination.LeaseTTLSet // writing the value in force is no change
 	check("coordination", old.Coordination, coordination)
 	check("log", old.Log, new.Log)
 	check("metrics", old.Metrics, new.Metrics)

@@ -81,7 +81,10 @@ func setUp(ctx context.Context, client *broker.Client, cfg *config.Config, log h
 	if err := survey.CheckDomains(ctx, cfg.Queues); err != nil {
 		return fmt.Errorf("%w: %w", ErrBroker, err)
 	}
-	if err := client.Streams.EnsureBucket(ctx, cfg.Coordination); err != nil {
+	survey.LearnReplicas(ctx, cfg.Queues)
+	bucket := cfg.Coordination
+	bucket.Replicas = client.Streams.MostReplicas(cfg.Queues)
+	if err := client.Streams.EnsureBucket(ctx, bucket); err != nil {
 		return fmt.Errorf("%w: %w", ErrBroker, err)
 	}
 	unmeasured, err := checkSyncs(ctx, client, cfg, true)
@@ -116,7 +119,7 @@ func setUp(ctx context.Context, client *broker.Client, cfg *config.Config, log h
 		errs = append(errs, client.Streams.SetUpSchedules(ctx, cfg.Queues))
 	}
 	// A later stream may have released the storage that an earlier one needs.
-	errs = append(errs, client.Streams.RetrySizes(ctx, cfg.Queues, cfg.Coordination, math.MaxInt))
+	errs = append(errs, client.Streams.RetrySizes(ctx, cfg.Queues, bucket, math.MaxInt))
 	if err := errors.Join(errs...); err != nil {
 		return fmt.Errorf("%w: %w", ErrBroker, err)
 	}

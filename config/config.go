@@ -173,7 +173,20 @@ type Coordination struct {
 	// Size limit of the bucket. Absent: no limit, unless the NATS account requires one.
 	MaxBytes int64 `yaml:"max_bytes" as:"size" range:"1MiB 1048576GiB"`
 
-	Replicas int // not a setting: the bucket gets the highest replica count of any queue
+	Replicas int // not a setting: the highest replica count that any queue sets
+	// LeaseTTLSet is true if the file sets lease_ttl, even to its default.
+	LeaseTTLSet bool `json:"-"`
+}
+
+// replicatedLeaseTTL is the default of lease_ttl if a queue is replicated. It outlasts the election of a stream's leader.
+const replicatedLeaseTTL = 15 * time.Second
+
+// LeaseTTLWith returns the lease_ttl in force if the most replicated queue has the given number of replicas.
+func (c Coordination) LeaseTTLWith(replicas int) time.Duration {
+	if c.LeaseTTLSet || replicas <= 1 {
+		return c.LeaseTTL
+	}
+	return replicatedLeaseTTL
 }
 
 // Log configures the agent's logging.

@@ -67,7 +67,7 @@ func defaultQueue(name string) Queue {
 		DeadLetters: DeadLetters{Enabled: true, MaxAge: 720 * time.Hour},
 		AckWait:     30 * time.Second,
 		DedupWindow: 2 * time.Minute,
-		Storage:     Storage{Type: "file", Replicas: 1, Compression: "s2"},
+		Storage:     Storage{Type: "file", Compression: "s2"},
 	}
 }
 
@@ -135,7 +135,7 @@ func TestEveryValueOfAFullFile(t *testing.T) {
 			Socket: "/run/app/a.sock", Mode: 0o600, AdminSocket: "/run/app/ops.sock", ProbesHTTP: ":9464", DashboardHTTP: "",
 			AllowUIDs: []uint32{1000, 1001}, AllowGIDs: []uint32{20},
 		},
-		Coordination: Coordination{Bucket: "team", HeartbeatInterval: time.Second, StaleAfter: 5 * time.Second, LeaseTTL: 8 * time.Second, Lead: true, Replicas: 3},
+		Coordination: Coordination{Bucket: "team", HeartbeatInterval: time.Second, StaleAfter: 5 * time.Second, LeaseTTL: 8 * time.Second, LeaseTTLSet: true, Lead: true, Replicas: 3},
 		Log:          Log{Level: "debug", Format: "text"},
 		Metrics:      Metrics{TopKeys: 20},
 		Readiness:    Readiness{Broker: false},

@@ -344,8 +344,8 @@ type Schedule struct {
 type Storage struct {
 	// With `memory`, all jobs are lost when the server stops. The type of an existing queue cannot be changed.
 	Type string `yaml:"type" oneof:"file memory" default:"file"`
-	// The number of copies in a NATS cluster.
-	Replicas int `yaml:"replicas" oneof:"1 3 5" default:"1"`
+	// The number of copies in a NATS cluster. Absent: an existing queue keeps its number, and a new one gets 3, or 1 on a single server.
+	Replicas int `yaml:"replicas" oneof:"1 3 5"` // 0 if absent
 	// How the server compresses its files.
 	Compression string `yaml:"compression" oneof:"s2 none" default:"s2"`
 	// Size limit of the queue's journal. Absent: no limit, unless the NATS account requires one.
@@ -405,7 +405,13 @@ func (q Queue) KeepsSpareSlots() bool {
 // Hash returns a hash of the whole queue definition as 16 hex digits. Equal definitions have the same hash on every
 // machine.
 func (q Queue) Hash() string {
+	// An absent number of replicas keeps the hash that it had when it meant 1, so a written 1 needs another.
+	written := q.Storage.Replicas
+	q.Storage.Replicas = max(written, 1)
 	text, _ := q.MarshalJSON() // never fails
+	if written == 1 {
+		text = append(text, "one replica"...)
+	}
 	sum := sha256.Sum256(text)
 	return hex.EncodeToString(sum[:8])
 }

@@ -176,7 +176,7 @@ func TestQueueJSONForm(t *testing.T) {
 		`"retry":{"max_attempts":5,"backoff":["5s","10s","20s","40s"],"jitter":0.15},` +
 		`"dead_letters":{"enabled":true,"max_age":"720h","evicted":false},` +
 		`"ack_wait":"30s","ttl":"0s","dedup_window":"2m","concurrency_per_key":0,"ordered_keys":false,` +
-		`"storage":{"type":"file","replicas":1,"compression":"s2"}}`
+		`"storage":{"type":"file","compression":"s2"}}`
 	if string(data) != want {
 		t.Errorf("got  %s\nwant %s", data, want)
 	}

@@ -318,9 +318,8 @@ func (d *decoder) checkCoordination(c *Config) {
 			c.Coordination.Bucket += "-" + c.NATS.Prefix
 		}
 	}
-	if !d.isSet(lease) && c.Coordination.Replicas > 1 {
-		c.Coordination.LeaseTTL = 15 * time.Second
-	}
+	c.Coordination.LeaseTTLSet = d.isSet(lease)
+	c.Coordination.LeaseTTL = c.Coordination.LeaseTTLWith(c.Coordination.Replicas)
 	interval, ttl := c.Coordination.HeartbeatInterval, c.Coordination.LeaseTTL
 	const rule = "%s is %s, but must be at least twice heartbeat_interval (%s): write %s or more"
 	d.check(c.Coordination.StaleAfter < 2*interval, d.firstSet(stale, heartbeat), rule, "stale_after", formatTime(c.Coordination.StaleAfter), formatTime(interval), formatTime(2*interval))

@@ -33,6 +33,7 @@ func (c *Client) Storage(ctx context.Context, queue string) (Storage, error) {
 		return Storage{}, err
 	}
 	have := stream.CachedInfo().Config
+	c.Streams.NoteReplicas(queue, have.Replicas)
 	return Storage{
 		Replicas: max(have.Replicas, 1),
 		Lacking:  c.Streams.Replicas.Observe(queue, stream.CachedInfo()).Lacking,

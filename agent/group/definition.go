@@ -18,6 +18,8 @@ type definitionRecord struct {
 	Definition json.RawMessage `json:"definition,omitempty"`
 	Parts      *parts          `json:"parts,omitempty"` // set instead of Definition if that is too large
 	SetBy      string          `json:"set_by"`
+	// OneReplica is true if the file sets storage.replicas to 1. Release 1.3.0 stores a 1 for an absent setting too.
+	OneReplica bool `json:"one_replica,omitempty"`
 }
 
 // definition is the definition of a queue that all agents currently share, as decoded from the coordination bucket by
@@ -39,7 +41,7 @@ type definition struct {
 
 func encodeDefinition(q config.Queue, agent string) []byte {
 	d, _ := json.Marshal(q) // a Queue always has a JSON form
-	record, _ := json.Marshal(definitionRecord{Revision: q.Revision, Hash: q.Hash(), Definition: d, SetBy: agent})
+	record, _ := json.Marshal(definitionRecord{Revision: q.Revision, Hash: q.Hash(), Definition: d, SetBy: agent, OneReplica: q.Storage.Replicas == 1})
 	return record
 }
 
@@ -67,6 +69,9 @@ func decodeDefinition(queue string, value []byte, revision uint64) *definition {
 		return d
 	}
 	unknown := unknownSettings(r.Definition, d.queue)
+	if d.queue.Storage.Replicas == 1 && !r.OneReplica {
+		d.queue.Storage.Replicas = 0
+	}
 	switch {
 	case len(unknown) > 0:
 		d.problem = "unknown settings: " + abbreviateList(unknown)

@@ -94,3 +94,16 @@ func TestDifferencesNameTheSettings(t *testing.T) {
 		})
 	}
 }
+
+func TestOneReplicaIsToldFromAnAbsentSetting(t *testing.T) {
+	absent, written := queue("orders", 0, 500), queue("orders", 0, 500)
+	written.Storage.Replicas = 1
+	record := string(encodeDefinition(written, "agent-1"))
+	if f := decodeDefinition("orders", []byte(record), 1); f.queue.Storage.Replicas != 1 || f.matches(stampOf(absent)) {
+		t.Errorf("a written number is read as %+v", f)
+	}
+	released := strings.Replace(record, `,"one_replica":true`, "", 1)
+	if f := decodeDefinition("orders", []byte(released), 1); f.queue.Storage.Replicas != 0 || !f.matches(stampOf(absent)) {
+		t.Errorf("the default of 1.3.0 is read as %+v", f)
+	}
+}

@@ -12,7 +12,7 @@ config:
     socket: /run/fairlead/agent.sock
     mode: "0660"
     probes_http: ":9464"
-  # For example, a queue whose workers and storage are shared fairly. On a NATS cluster, add replicas: 3 to its storage.
+  # For example, a queue whose workers and storage are shared fairly.
   #   - name: orders
   #     priority_levels: [high, medium, low]
   #     fair_share: {by: time, spare_slots: true, slow_start: true, storage: true}

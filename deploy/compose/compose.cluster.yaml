@@ -1,4 +1,4 @@
-# Three NATS servers in place of the one of compose.yaml, and three replicas of the queue. Prepare as compose.yaml says, then:
+# Three NATS servers in place of the one of compose.yaml, so that the queue gets three replicas. Prepare as compose.yaml says, then:
 #
 #   export ROUTE_PASSWORD=$(openssl rand -hex 16) COMPOSE_FILE=compose.yaml:compose.cluster.yaml
 #   docker compose up
@@ -11,7 +11,6 @@ x-cluster-conf: &cluster-conf {type: bind, source: ./cluster.conf, target: /etc/
 
 x-client: &client
   NATS_URL: nats://nats:4222,nats://nats-2:4222,nats://nats-3:4222
-  REPLICAS: "3"
 
 services:
   nats:

@@ -24,4 +24,3 @@ queues:
       dead_letter_bytes: 256MiB
       history_bytes: 256MiB
       step_bytes: 256MiB
-      replicas: "${REPLICAS:-1}"   # compose.cluster.yaml sets 3

@@ -165,7 +165,7 @@ func TestOneTenantCannotTakeTheStorageOfACluster(t *testing.T) {
 	for _, trial := range storageTrials {
 		t.Run(trial.name, func(t *testing.T) {
 			harness.Parallel(t)
-			yaml := starterQueue(t, append([]string{"# replicas: 3", "replicas: 3"}, trial.edits...)...)
+			yaml := starterQueue(t, trial.edits...)
 			trial.run(startShared(t, harness.StartCluster(t).URL, 3, yaml))
 		})
 	}

@@ -64,6 +64,6 @@ func loseAServer(t *testing.T, c *harness.Cluster, frozen bool) {
 func TestOneReplicaOnAClusterIsAWarning(t *testing.T) {
 	harness.Slow(t)
 	harness.Parallel(t)
-	a := harness.StartAgent(t, harness.Settings{NATS: harness.StartCluster(t).URL, YAML: "queues: [{name: safe, storage: {replicas: 3}}, {name: default}]\n"})
+	a := harness.StartAgent(t, harness.Settings{NATS: harness.StartCluster(t).URL, YAML: "queues: [{name: safe}, {name: default, storage: {replicas: 1}}]\n"})
 	harness.Eventually(t, "status warns of one queue", harness.Timeout, func() bool { return a.HasWarning("only one server stores the jobs of queue default.") })
 }

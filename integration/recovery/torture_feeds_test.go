@@ -21,7 +21,7 @@ const (
 	// The queue left has a short dedup window, so that its leader removes finished jobs during the backup.
 	tortureFeedQueues = `  - {name: ticks, ack_wait: 5s, retry: {max_attempts: 0, backoff: [50ms]}, storage: {replicas: 3}, dedup_window: 1h, limits: {max_schedules_per_key: 500}}
   - {name: left, ack_wait: 5s, retry: {max_attempts: 0, backoff: [50ms]}, storage: {replicas: 3}, subscribe: [torture], dedup_window: 1s}
-  - {name: right, ack_wait: 5s, retry: {max_attempts: 0, backoff: [50ms]}, subscribe: [torture]}`
+  - {name: right, ack_wait: 5s, retry: {max_attempts: 0, backoff: [50ms]}, storage: {replicas: 1}, subscribe: [torture]}`
 
 	tickQueue      = "ticks"
 	scheduleTenant = "acme"

@@ -29,7 +29,7 @@ const (
 	tortureFile = `
 coordination: {heartbeat_interval: 500ms, stale_after: 3s}
 queues:
-  - {name: plain, ack_wait: 5s, retry: {max_attempts: 0, backoff: [50ms]}}
+  - {name: plain, ack_wait: 5s, retry: {max_attempts: 0, backoff: [50ms]}, storage: {replicas: 1}}
   - {name: fair, priority_levels: 3, ack_wait: 5s, retry: {max_attempts: 0, backoff: [50ms, 1s]}, storage: {replicas: 3}, %s}
   - {name: ordered, ordered_keys: true, ack_wait: 5s, retry: {max_attempts: 0, backoff: [50ms]}, storage: {replicas: 3}}
 %s

@@ -63,7 +63,7 @@ func (s *Streams) setUpInBatches(ctx context.Context, queues []config.Queue, ind
 			return false
 		}
 		a, err := limits()
-		return err == nil && a.allowanceFor(s.queuePlan(q).newConfig()).isUnlimited()
+		return err == nil && a.allowanceFor(s.expectedConfig(s.queuePlan(q), q)).isUnlimited()
 	}
 	for batchSize := 1; len(queues) > 0; {
 		n := 1

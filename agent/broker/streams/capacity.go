@@ -17,6 +17,8 @@ import (
 type change struct {
 	want jetstream.StreamConfig
 	have *jetstream.StreamConfig // nil for a new stream
+	// chosen is true if the configuration leaves the new stream's number of replicas open.
+	chosen bool
 }
 
 // predictSetupProblems returns the reasons why JetStream would refuse to create or update the planned streams. It
@@ -26,12 +28,13 @@ func (s *Streams) predictSetupProblems(ctx context.Context, plans []plan) (probl
 	if err != nil {
 		return []string{"the limits of the NATS account cannot be read: " + err.Error()}
 	}
-	tiers := map[string][]change{}
+	tiers, replicatedByDefault := map[string][]change{}, false
 	for _, p := range plans {
 		c, needed := s.plannedChange(ctx, p)
 		if !needed {
 			continue
 		}
+		replicatedByDefault = replicatedByDefault || c.chosen && c.want.Replicas > 1
 		left := a.allowanceFor(c.want)
 		if left.Limits.MaxBytesRequired && c.want.MaxBytes <= 0 {
 			c.want.MaxBytes = min(minDefaultBytes, left.perStream) // the smallest default size
@@ -45,7 +48,11 @@ func (s *Streams) predictSetupProblems(ctx context.Context, plans []plan) (probl
 		changes := tiers[tier]
 		problems = append(problems, checkStreamCount(a, changes), s.checkAddedBytes(ctx, a, changes, jetstream.FileStorage), s.checkAddedBytes(ctx, a, changes, jetstream.MemoryStorage))
 	}
-	return slices.DeleteFunc(problems, func(p string) bool { return p == "" })
+	problems = slices.DeleteFunc(problems, func(p string) bool { return p == "" })
+	if last := len(problems) - 1; last >= 0 && replicatedByDefault {
+		problems[last] += ". " + fewerReplicasAdvice
+	}
+	return problems
 }
 
 // plannedChange returns the change that setup would make to bring a stream to its planned configuration. The second
@@ -53,7 +60,11 @@ func (s *Streams) predictSetupProblems(ctx context.Context, plans []plan) (probl
 func (s *Streams) plannedChange(ctx context.Context, p plan) (c change, needed bool) {
 	stream, err := wire.Roughly(s.wire.Stream(ctx, p.name))
 	if err != nil { // checkStream reports any other error
-		return change{want: p.newConfig()}, errors.Is(err, jetstream.ErrStreamNotFound)
+		if !errors.Is(err, jetstream.ErrStreamNotFound) {
+			return change{}, false
+		}
+		c.want, c.chosen, _ = s.configToCreate(ctx, p) // after an error, the prediction is for one replica
+		return c, true
 	}
 	c.have = &stream.CachedInfo().Config
 	c.want, needed = p.desiredConfig(*c.have)

@@ -19,6 +19,7 @@
 //   - Settings that drop accepted data (max_age, discard: old, a retention other than limits) are reverted or reported.
 //     See [Streams.Audit].
 //   - The audit detects an unreplicated stream that its server can no longer write. See [Streams.DiskFailure].
+//   - A queue that does not set its number of replicas keeps the number that it has. A new one gets three in a cluster.
 //   - The audit detects a replica that is down or behind, without an additional request. See [Replicas].
 //   - In an account with max_bytes_required, a stream without a configured size gets a share of the account's bytes.
 //     That size is chosen only once.

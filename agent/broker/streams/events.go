@@ -66,10 +66,7 @@ func (s *Streams) eventPlan() plan {
 			c.MaxAge, c.MaxBytes, c.Duplicates = bounds.MaxAge, bounds.MaxBytes, min(EventWindow, bounds.MaxAge)
 		}
 		c.Subjects, c.Discard, c.AllowDirect = subjects, jetstream.DiscardOld, true
-		c.Replicas = max(c.Replicas, 1)
-		for i := range queues {
-			c.Replicas = max(c.Replicas, queues[i].Storage.Replicas)
-		}
+		c.Replicas = max(c.Replicas, s.MostReplicas(queues))
 	}}
 }
 

@@ -12,9 +12,9 @@ import (
 // stream drops its oldest entries, so it never rejects the leader's writes. If the queue keeps no history, the plan
 // sets only the stream's size and its number of replicas.
 func (s *Streams) historyPlan(q config.Queue) plan {
-	return plan{name: s.names.History(q.Name), size: size{"storage.history_bytes", q.Storage.HistoryBytes, historyBytes}, shrink: shrinkByDropping, configure: func(c *jetstream.StreamConfig) {
+	return plan{name: s.names.History(q.Name), queue: &q, size: size{"storage.history_bytes", q.Storage.HistoryBytes, historyBytes}, shrink: shrinkByDropping, configure: func(c *jetstream.StreamConfig) {
 		if q.History == nil { // a restore found a stream that is left from an earlier definition
-			c.Replicas = max(q.Storage.Replicas, 1)
+			setReplicas(c, q)
 			return
 		}
 		setCommonConfig(c, q, "Fairlead history of queue "+q.Name, s.names.HistorySubject(q.Name))

@@ -34,7 +34,7 @@ func TestEveryKindHasAPlan(t *testing.T) {
 			t.Errorf("stream %s needs its name, subjects, a description and a default size; it has %+v and %+v", stream, c, p.size)
 		}
 		// A restore plans every kind, even for a queue that does not need it.
-		if c := planners[kind](s, config.Queue{Name: q.Name}).newConfig(); c.Name != stream || c.Replicas != 1 {
+		if c := planners[kind](s, config.Queue{Name: q.Name, Storage: config.Storage{Replicas: 3}}).newConfig(); c.Name != stream || c.Replicas != 3 {
 			t.Errorf("a queue without settings restores stream %s as %+v", stream, c)
 		}
 	}

@@ -1,6 +1,7 @@
 package streams
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -13,7 +14,7 @@ import (
 func setCommonConfig(c *jetstream.StreamConfig, q config.Queue, description string, subjects string) {
 	c.Description, c.Subjects = description, []string{subjects}
 	c.MaxAge = 0 // an age limit would drop unfinished jobs
-	c.Replicas = max(q.Storage.Replicas, 1)
+	setReplicas(c, q)
 	c.Storage, c.Compression = jetstream.FileStorage, jetstream.NoCompression
 	switch {
 	case q.Storage.Type == "memory":
@@ -21,6 +22,12 @@ func setCommonConfig(c *jetstream.StreamConfig, q config.Queue, description stri
 	case q.Storage.Compression == "s2":
 		c.Compression = jetstream.S2Compression
 	}
+}
+
+// setReplicas applies a written number of replicas. Otherwise c keeps its number, which is 0 for a new stream; see
+// [Streams.configToCreate].
+func setReplicas(c *jetstream.StreamConfig, q config.Queue) {
+	c.Replicas = cmp.Or(q.Storage.Replicas, c.Replicas)
 }
 
 // queuePlan returns the desired configuration of the stream that stores a queue's jobs. To create or update the stream
@@ -42,7 +49,7 @@ func (s *Streams) queuePlanFromEvent(q config.Queue, next uint64) plan {
 		return s.deferSubjectLimit(ctx, q, have.Config, want)
 	}
 	beforeCreate := func(ctx context.Context) (uint64, error) { return s.checkSafeToCreate(ctx, q) }
-	return plan{name: s.names.Stream(q.Name), size: size{"limits.max_bytes", q.Limits.MaxBytes, queueBytes}, shrink: shrinkByRefusing, adjust: adjust, beforeCreate: beforeCreate, configure: func(c *jetstream.StreamConfig) {
+	return plan{name: s.names.Stream(q.Name), queue: &q, size: size{"limits.max_bytes", q.Limits.MaxBytes, queueBytes}, shrink: shrinkByRefusing, adjust: adjust, beforeCreate: beforeCreate, configure: func(c *jetstream.StreamConfig) {
 		setCommonConfig(c, q, "Fairlead queue "+q.Name, subjects)
 		c.Duplicates, c.Discard = q.DedupWindow, jetstream.DiscardNew
 		c.MaxMsgs = orUnlimited(q.Limits.MaxMessages)
@@ -67,7 +74,7 @@ func orUnlimited(n int64) int64 {
 
 // journalPlan returns the desired configuration of the stream that stores a queue's journal.
 func (s *Streams) journalPlan(q config.Queue) plan {
-	return plan{name: s.names.Journal(q.Name), size: size{"storage.journal_bytes", q.Storage.JournalBytes, journalBytes}, configure: func(c *jetstream.StreamConfig) {
+	return plan{name: s.names.Journal(q.Name), queue: &q, size: size{"storage.journal_bytes", q.Storage.JournalBytes, journalBytes}, configure: func(c *jetstream.StreamConfig) {
 		setCommonConfig(c, q, "Fairlead journal of queue "+q.Name+": what became of its messages", s.names.JournalSubject(q.Name))
 		c.Compression = jetstream.NoCompression
 		c.Discard = jetstream.DiscardNew
@@ -83,7 +90,7 @@ func (s *Streams) journalPlan(q config.Queue) plan {
 // Package delays, not JetStream, refuses jobs beyond this stream's limits. JetStream does not allow scheduled messages
 // in a stream that is configured to reject new messages when it is full.
 func (s *Streams) delayedPlan(q config.Queue) plan {
-	return plan{name: s.names.DelayStream(q.Name), size: size{"storage.delayed_bytes", q.Storage.DelayedBytes, delayedBytes}, configure: func(c *jetstream.StreamConfig) {
+	return plan{name: s.names.DelayStream(q.Name), queue: &q, size: size{"storage.delayed_bytes", q.Storage.DelayedBytes, delayedBytes}, configure: func(c *jetstream.StreamConfig) {
 		setCommonConfig(c, q, "Fairlead delayed messages of queue "+q.Name, s.names.DelayPrefix(q.Name)+">")
 		c.Duplicates = q.DedupWindow
 		c.MaxMsgsPerSubject = 1 // a schedule that fires twice leaves one message
@@ -94,7 +101,7 @@ func (s *Streams) delayedPlan(q config.Queue) plan {
 // deadLetterPlan returns the desired configuration of the stream that stores a queue's dead letters. When the stream is
 // full, it rejects new dead letters instead of dropping old ones.
 func (s *Streams) deadLetterPlan(q config.Queue) plan {
-	return plan{name: s.names.DeadStream(q.Name), size: size{"storage.dead_letter_bytes", q.Storage.DeadLetterBytes, deadLetterBytes}, configure: func(c *jetstream.StreamConfig) {
+	return plan{name: s.names.DeadStream(q.Name), queue: &q, size: size{"storage.dead_letter_bytes", q.Storage.DeadLetterBytes, deadLetterBytes}, configure: func(c *jetstream.StreamConfig) {
 		setCommonConfig(c, q, "Fairlead dead letters of queue "+q.Name, s.names.DeadPrefix(q.Name)+">")
 		c.Discard, c.AllowDirect = jetstream.DiscardNew, true
 		// The duplicate window is left to the server, which may allow only a short one.

@@ -46,6 +46,11 @@ type Replaced struct {
 //
 // The error lists the reasons why JetStream would refuse the streams, as far as they can be predicted.
 func (s *Streams) PlanRestore(ctx context.Context, cfg *config.Config, list []*Restored, replaced []Replaced, uploadCounts bool) error {
+	written := cfg.Coordination.Replicas
+	cfg, err := s.withReplicas(ctx, cfg)
+	if err != nil {
+		return err
+	}
 	s.Expect(cfg.Queues)
 	a, err := s.fetchAccount(ctx)
 	if err != nil {
@@ -68,25 +73,27 @@ func (s *Streams) PlanRestore(ctx context.Context, cfg *config.Config, list []*R
 	if len(problems) == 0 {
 		problems = target.chooseUploadSizes(ctx)
 	}
-	if len(problems) > 0 {
-		return errors.New("the backup cannot be restored here: " + strings.Join(slices.Compact(problems), "; "))
+	if len(problems) == 0 {
+		return nil
 	}
-	return nil
+	why := strings.Join(slices.Compact(problems), "; ")
+	if cfg.Coordination.Replicas > max(written, 1) {
+		why += ". " + fewerReplicasAdvice
+	}
+	return errors.New("the backup cannot be restored here: " + why)
 }
 
 // restoredPlans returns, by stream name, the desired configuration of every stream that a restore might need. It covers
 // the event stream, the coordination bucket, and every kind of stream that the configured queues can have.
 func (s *Streams) restoredPlans(cfg *config.Config) map[string]plan {
-	bucket := cfg.Coordination
 	list := []plan{s.eventPlan()}
 	for _, q := range cfg.Queues {
-		bucket.Replicas = max(bucket.Replicas, q.Storage.Replicas)
 		for _, kind := range rights.Kinds() { // a stream stays when its setting is turned off
 			list = append(list, planners[kind](s, q))
 		}
 	}
 	plans := map[string]plan{}
-	for _, p := range append(list, s.bucketPlan(bucket)) {
+	for _, p := range append(list, s.bucketPlan(cfg.Coordination)) {
 		plans[p.name] = p
 	}
 	return plans

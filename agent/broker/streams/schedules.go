@@ -18,7 +18,7 @@ import (
 // schedulePlan returns the desired configuration of the stream for a queue's schedules. The stream stores the schedules
 // that were set through the API, each as one message.
 func (s *Streams) schedulePlan(q config.Queue) plan {
-	return plan{name: s.names.ScheduleStream(q.Name), size: size{"storage.schedule_bytes", q.Storage.ScheduleBytes, scheduleBytes}, configure: func(c *jetstream.StreamConfig) {
+	return plan{name: s.names.ScheduleStream(q.Name), queue: &q, size: size{"storage.schedule_bytes", q.Storage.ScheduleBytes, scheduleBytes}, configure: func(c *jetstream.StreamConfig) {
 		setCommonConfig(c, q, "Fairlead schedules of queue "+q.Name, s.names.SchedulePrefix(q.Name)+">")
 		c.Compression = jetstream.NoCompression // each tick reads one message, and would have to decompress a whole block
 		c.Discard, c.MaxMsgsPerSubject = jetstream.DiscardNew, 1
@@ -60,7 +60,7 @@ func (s *Streams) SetUpSchedules(ctx context.Context, queues []config.Queue) err
 	a, err := s.fetchAccount(ctx)
 	done()
 	create := func(q config.Queue) bool {
-		return err == nil && !a.allowanceFor(s.schedulePlan(q).newConfig()).limitsStreams()
+		return err == nil && !a.allowanceFor(s.expectedConfig(s.schedulePlan(q), q)).limitsStreams()
 	}
 	independent := func(q config.Queue) bool { return v.newAndUnsized(s.schedulePlan(q)) }
 	var errs []error

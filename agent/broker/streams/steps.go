@@ -12,7 +12,7 @@ import (
 // new steps instead of dropping old ones. It has no limit for each subject, because a message that such a limit removes
 // can come back after a crash of NATS.
 func (s *Streams) stepPlan(q config.Queue) plan {
-	return plan{name: s.names.StepStream(q.Name), size: size{"storage.step_bytes", q.Storage.StepBytes, stepBytes}, shrink: shrinkLater, configure: func(c *jetstream.StreamConfig) {
+	return plan{name: s.names.StepStream(q.Name), queue: &q, size: size{"storage.step_bytes", q.Storage.StepBytes, stepBytes}, shrink: shrinkLater, configure: func(c *jetstream.StreamConfig) {
 		setCommonConfig(c, q, "Fairlead steps of queue "+q.Name, s.names.StepPrefix(q.Name)+">")
 		c.Compression = jetstream.NoCompression // a job that resumes would have to decompress a whole block
 		c.Discard = jetstream.DiscardNew

@@ -39,7 +39,8 @@ type Streams struct {
 	names names.Names
 	log   hclog.Logger
 
-	sizeNotes sizeNotes
+	sizeNotes     sizeNotes
+	replicaCounts sync.Map // queue name -> int; see ReplicasOf
 
 	mu           sync.Mutex
 	mismatches   map[string]string   // by queue; see recordMismatch
@@ -136,6 +137,7 @@ func (s *Streams) initJournal(ctx context.Context, queue string) {
 // plan describes the desired configuration of one stream, and how to create or update the stream safely.
 type plan struct {
 	name      string
+	queue     *config.Queue                 // nil for a shared stream
 	configure func(*jetstream.StreamConfig) // applies the settings that Fairlead controls
 	size      size
 	shrink    shrinkRule
@@ -180,14 +182,21 @@ func (s *Streams) findOrCreate(ctx context.Context, p plan) (jetstream.Stream, e
 	if !errors.Is(err, jetstream.ErrStreamNotFound) {
 		return stream, wire.Making(err)
 	}
-	c := p.newConfig()
+	c, chosen, err := s.configToCreate(ctx, p)
+	if err != nil {
+		return nil, err
+	}
 	if p.beforeCreate != nil {
 		if c.FirstSeq, err = p.beforeCreate(ctx); err != nil {
 			return nil, err
 		}
 	}
 	if stream, err = s.writeWithSize(ctx, p, c, nil, withConsumerLimitFallback(s.wire.FindOrMake)); err != nil {
-		return nil, p.size.explain(wire.Making(err), c.MaxBytes)
+		err = p.size.explain(wire.Making(err), c.MaxBytes)
+		if chosen && c.Replicas > 1 && isLastingRefusal(err) {
+			err = fmt.Errorf("%w. %s", err, fewerReplicasAdvice)
+		}
+		return nil, err
 	}
 	if info := stream.CachedInfo(); info.State.Msgs > 0 && info.Config.FirstSeq == c.FirstSeq {
 		s.log.Warn("NATS had not loaded a stream; it was created again, and has kept the messages on the server's disk", "stream", p.name, "messages", info.State.Msgs)

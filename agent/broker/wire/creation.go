@@ -161,15 +161,21 @@ func (w *Wire) create(ctx context.Context, cfg jetstream.StreamConfig) (jetstrea
 			cfg = closedConfig(cfg)
 		}
 	}
-	stream, err := w.streamCall(ctx, "$JS.API.STREAM.CREATE."+cfg.Name, func(ctx context.Context) (jetstream.Stream, error) {
-		return w.JS.CreateStream(ctx, cfg)
-	})
+	stream, err := w.CreateAsIs(ctx, cfg)
 	if errors.Is(err, jetstream.ErrStreamNameAlreadyInUse) { // another agent was faster
 		if stream, err = w.lookUpStream(ctx, cfg.Name); err == nil {
 			return w.awaitCreator(ctx, stream)
 		}
 	}
 	return stream, err
+}
+
+// CreateAsIs asks JetStream to create a stream with exactly this configuration, without the precautions of
+// [Wire.FindOrMake]. If ctx has a deadline, it retries unanswered requests until then.
+func (w *Wire) CreateAsIs(ctx context.Context, cfg jetstream.StreamConfig) (jetstream.Stream, error) {
+	return w.streamCall(ctx, "$JS.API.STREAM.CREATE."+cfg.Name, func(ctx context.Context) (jetstream.Stream, error) {
+		return w.JS.CreateStream(ctx, cfg)
+	})
 }
 
 // closedConfig returns the temporary configuration with which a stream is first created, before [Wire.open] applies the

@@ -39,7 +39,7 @@ ended jobs. Retries last about a day, and a job of a new kind waits up to 15 min
 that knows it. When dead letters fill their room, the oldest are dropped.
 
 The sizes need a NATS server with 4 GiB of storage for each queue. Lower them for a smaller server.
-On a cluster, also set storage.replicas. An existing file is never overwritten.
+On a cluster, each queue gets three replicas. An existing file is never overwritten.
 
 With --embedded, the agent needs no NATS server. It stores the jobs in /var/lib/fairlead, and syncs
 every write. The Debian and RPM packages install this file. See docs/one-host.md.`,

@@ -29,7 +29,7 @@ queues:
       max_bytes: 1GiB                # the jobs
       # max_schedules_per_key: 100   # let apps set this many schedules for each tenant
     storage:
-      # replicas: 3                  # on a cluster of three NATS servers
+      # replicas: 3                  # the default for a new queue on a NATS cluster
       journal_bytes: 1GiB
       delayed_bytes: 1GiB
       dead_letter_bytes: 256MiB

@@ -51,7 +51,8 @@ func (s *Store) checkReserve(ctx context.Context, def *config.Queue, m *nats.Msg
 	if old != nil {
 		growth = int64(old.growthTo(m))
 	}
-	if def.Storage.Replicas <= 1 || growth <= 0 {
+	replicated := def.Storage.Replicas > 1 || s.Replicas != nil && s.Replicas(*def) > 1
+	if !replicated || growth <= 0 {
 		return nil
 	}
 	info, err := s.Wire.Info(ctx, s.stream(), "", 0)

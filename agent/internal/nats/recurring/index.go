@@ -52,6 +52,9 @@ func (x *Index) Changes(ctx context.Context, def *config.Queue, note func(Hint))
 		return 0, nil
 	}
 	info, err := x.info(ctx)
+	if !used && errors.Is(err, wire.ErrUnavailable) {
+		return 0, nil // a cluster is still electing the leader of the new stream, and the next call looks again
+	}
 	if err != nil {
 		return 0, err
 	}

@@ -44,6 +44,8 @@ type Store struct {
 	Queue      string
 	// Ensure creates the schedule stream, or updates it to match the queue's definition.
 	Ensure func(ctx context.Context, def config.Queue) error
+	// Replicas returns the number of replicas of a queue whose definition leaves it open. If it is nil, that is 1.
+	Replicas func(def config.Queue) int
 }
 
 func (s *Store) stream() string { return s.Names.ScheduleStream(s.Queue) }

@@ -26,6 +26,7 @@ func (r *Reconciler) prepare(ctx context.Context, survey *streams.Survey, defs [
 		return err
 	}
 	r.node.Client.Streams.Expect(defs)
+	survey.LearnReplicas(ctx, defs)
 	r.checkBucketWatch()
 	if err := r.ensureBucket(ctx); err != nil {
 		return err
@@ -55,9 +56,7 @@ func (r *Reconciler) ensureBucket(ctx context.Context) error {
 // any queue.
 func (r *Reconciler) bucketSettings() config.Coordination {
 	c := r.node.Settings().Coordination
-	for _, def := range r.node.Group.Definitions() {
-		c.Replicas = max(c.Replicas, def.Storage.Replicas)
-	}
+	c.Replicas = max(c.Replicas, r.node.Client.Streams.MostReplicas(r.node.Group.Definitions()))
 	return c
 }
 

@@ -32,7 +32,7 @@ func (r *Reconciler) RefreshReplicas() {
 		var inspections errgroup.Group
 		inspections.SetLimit(auditConcurrency)
 		for _, def := range r.node.Group.Definitions() {
-			if _, defined := r.node.Applied(def.Name); defined && def.Storage.Replicas > 1 && !r.node.Member(def.Name).Position().Leads {
+			if _, defined := r.node.Applied(def.Name); defined && r.node.Client.Streams.ReplicasOf(def) > 1 && !r.node.Member(def.Name).Position().Leads {
 				inspections.Go(func() error {
 					if ctx.Err() == nil { // a failed inspection would discard the cached result
 						r.Storage.Inspect(ctx, def.Name)

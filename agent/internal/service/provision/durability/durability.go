@@ -38,7 +38,7 @@ func (m *Monitor) Inspect(ctx context.Context, queue string) {
 // than def. It sends no request for a healthy stream.
 func (m *Monitor) Review(ctx context.Context, def config.Queue) {
 	found, known := m.storageOf(def.Name)
-	if !known || found.Lacking > 0 || found.Replicas > 0 && found.Replicas != max(def.Storage.Replicas, 1) {
+	if !known || found.Lacking > 0 || found.Replicas > 0 && def.Storage.Replicas > 0 && found.Replicas != def.Storage.Replicas {
 		m.Inspect(ctx, def.Name)
 	}
 }
