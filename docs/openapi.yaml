@@ -1618,6 +1618,7 @@ components:
         peers: {type: array, items: {$ref: "#/components/schemas/Peer"}}
         warnings: {type: array, items: {type: string}}
         problems: {type: array, items: {$ref: "#/components/schemas/Problem"}, description: why queues cannot serve}
+        store_lost_at: {type: string, format: date-time, description: "when the agent noticed that NATS has lost its store; absent again a day later"}
         durability: {type: array, items: {$ref: "#/components/schemas/Durability"}, description: "what a power cut can lose; without the queues whose streams the agent has not seen"}
         subscriptions: {type: array, items: {$ref: "#/components/schemas/Subscription"}, description: "one for each queue that subscribes to events"}
         outbox: {$ref: "#/components/schemas/OutboxStatus"}

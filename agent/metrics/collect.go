@@ -110,6 +110,7 @@ func (m *Metrics) collectAgent(out sink) {
 	out.flag(readiness, m.o.Source.Ready() == nil)
 	s := m.o.Source.Status()
 	out.flag(connected, s.Broker.Connected)
+	out.flag(storeLost, !s.StoreLostAt.IsZero())
 	out.count(reconnects, s.Broker.Reconnects)
 	out.flag(draining, s.State == api.StateDraining)
 	out.add(warnings, float64(len(s.Warnings)))

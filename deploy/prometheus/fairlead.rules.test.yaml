@@ -604,6 +604,18 @@ tests:
         alertname: FairleadJobsLost
         exp_alerts:
           - {exp_labels: {severity: "critical", job: "fairlead", queue: "jobs"}, exp_annotations: {summary: 'Queue jobs has lost 12 jobs', runbook_url: 'https://github.com/fairlead/fairlead/blob/main/docs/operations.md#fairleadjobslost'}}
+  - name: FairleadStoreLost
+    interval: 1m
+    input_series:
+      - {series: 'fairlead_store_lost{job="fairlead",instance="a:9464"}', values: '0x5 1x2 0x120'}
+      - {series: 'fairlead_store_lost{job="fairlead",instance="b:9464"}', values: '0x130'}
+    alert_rule_test:
+      - {eval_time: 5m, alertname: FairleadStoreLost, exp_alerts: []}
+      - eval_time: 30m
+        alertname: FairleadStoreLost
+        exp_alerts:
+          - {exp_labels: {severity: "critical", job: "fairlead"}, exp_annotations: {summary: 'NATS has come back without its data', runbook_url: 'https://github.com/fairlead/fairlead/blob/main/docs/operations.md#fairleadstorelost'}}
+      - {eval_time: 90m, alertname: FairleadStoreLost, exp_alerts: []}
   - name: FairleadQuietTenantsWait
     interval: 1m
     input_series:

@@ -325,6 +325,14 @@ groups:
         annotations:
           summary: Queue {{ $labels.queue }} has lost {{ $value }} jobs
           runbook_url: https://github.com/fairlead/fairlead/blob/main/docs/operations.md#fairleadjobslost
+      - alert: FairleadStoreLost
+        # The range keeps the alert through a restart of the agents, which forget the loss.
+        expr: max by (job, namespace) (max_over_time(fairlead_store_lost[1h])) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: NATS has come back without its data
+          runbook_url: https://github.com/fairlead/fairlead/blob/main/docs/operations.md#fairleadstorelost
 
   - name: fairlead-fairness
     rules:

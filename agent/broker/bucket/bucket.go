@@ -48,6 +48,7 @@ type Bucket struct {
 	cancel     context.CancelFunc
 	goroutines sync.WaitGroup
 	restart    chan struct{} // tells run to reopen the watch
+	opening    chan struct{} // signalled by run; see Opening
 	foundFull  chan struct{} // tells followPurges that NATS has refused a write as full
 	loaded     chan struct{} // closed when the first snapshot is complete
 	markLoaded func()        // closes loaded
@@ -86,7 +87,7 @@ func New(w *wire.Wire, name string, log hclog.Logger) *Bucket {
 	b := &Bucket{
 		w: w, log: log.Named("bucket"), name: name, families: map[string]bool{"schedule": true}, // these keys are read without a subscription
 		entries: map[string]Entry{}, advanced: make(chan struct{}), restart: make(chan struct{}, 1), loaded: make(chan struct{}),
-		foundFull: make(chan struct{}, 1),
+		foundFull: make(chan struct{}, 1), opening: make(chan struct{}, 1),
 	}
 	b.markLoaded = sync.OnceFunc(func() { close(b.loaded) })
 	b.ctx, b.cancel = context.WithCancel(context.Background())
@@ -173,6 +174,10 @@ func (b *Bucket) reopen() { loop.Signal(b.restart) }
 // Loaded returns a channel that is closed once the cache has loaded its first complete snapshot.
 func (b *Bucket) Loaded() <-chan struct{} { return b.loaded }
 
+// Opening returns a channel that is signalled whenever the watch is about to be opened again, as it is after the bucket
+// was deleted or replaced. It is for one receiver.
+func (b *Bucket) Opening() <-chan struct{} { return b.opening }
+
 // Stop ends the watch. It can be called twice, and without Start.
 func (b *Bucket) Stop() {
 	b.mu.Lock()
@@ -200,6 +205,7 @@ func (b *Bucket) run() {
 		case <-b.restart: // the bucket may be available again
 		case <-b.ctx.Done():
 		}
+		loop.Signal(b.opening)
 	}
 }
 

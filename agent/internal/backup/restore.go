@@ -12,6 +12,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/fairlead/fairlead/agent/broker/streams"
 	"github.com/fairlead/fairlead/agent/broker/wire"
 	"github.com/fairlead/fairlead/config"
 	"github.com/fairlead/fairlead/internal/streamfile"
@@ -25,7 +26,7 @@ const (
 	memorySkip = 10_000_000
 	// restoredKey is the stream metadata key that marks a restored stream. Its value is the backup's id and the
 	// stream's last sequence at the restore.
-	restoredKey = "fairlead.restored"
+	restoredKey = streams.RestoredKey
 	// catchUpWait is how long a replica may take to ask for the messages of a restored stream. It usually takes milliseconds.
 	// But its first request can come before the stream's leader listens, and it repeats that request after five seconds.
 	catchUpWait = 7 * time.Second

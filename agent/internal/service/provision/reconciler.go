@@ -17,6 +17,7 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/nats/legacy"
 	"github.com/fairlead/fairlead/agent/internal/service/node"
 	"github.com/fairlead/fairlead/agent/internal/service/provision/durability"
+	"github.com/fairlead/fairlead/agent/internal/service/provision/witness"
 	"github.com/fairlead/fairlead/agent/leader"
 	"github.com/fairlead/fairlead/agent/loop"
 	"github.com/fairlead/fairlead/config"
@@ -38,6 +39,8 @@ type Options struct {
 type Reconciler struct {
 	// Storage tracks how each queue is stored, and therefore which data a power cut can lose.
 	Storage *durability.Monitor
+	// Witness tells whether NATS has lost its store.
+	Witness *witness.Witness
 
 	node      *node.Node
 	options   Options
@@ -54,6 +57,8 @@ type Reconciler struct {
 	bucket     config.Coordination // the settings last applied to the bucket
 	events     config.Events       // the settings last applied to the event stream
 	reconnects uint64              // the connection's count at the last check of the streams
+	// storeChecked is true if join has seen the bucket's origin. It does not change afterwards.
+	storeChecked bool
 	// schedulesPending holds the names of the applied queues that prepareSchedules has yet to handle.
 	schedulesPending map[string]bool
 
@@ -65,7 +70,8 @@ type Reconciler struct {
 func New(n *node.Node, o Options) *Reconciler {
 	inspect := func(ctx context.Context, queue string) (broker.Storage, error) { return n.Client.Storage(ctx, queue) }
 	return &Reconciler{
-		Storage: durability.NewMonitor(inspect), node: n, options: o, effective: map[string]string{}, schedulesPending: map[string]bool{},
+		Storage: durability.NewMonitor(inspect), Witness: witness.New(n.Settings(), n.Log),
+		node: n, options: o, effective: map[string]string{}, schedulesPending: map[string]bool{},
 		ready: make(chan struct{}), changed: make(chan struct{}, 1), reachable: make(chan struct{}, 1),
 	}
 }
@@ -94,6 +100,7 @@ func (r *Reconciler) run() {
 		return
 	}
 	r.node.Go(r.monitorBucketWatch)
+	r.node.Go(func() { r.watchStore(r.storeChecked) })
 	if !r.retry("queues", r.applyDefinitions) {
 		return
 	}
@@ -190,7 +197,9 @@ func (r *Reconciler) retry(what string, step func(context.Context) error) bool {
 // the agents' shared queue definitions cannot be determined, join still succeeds, and this agent uses its own
 // configuration.
 func (r *Reconciler) join(ctx context.Context) error {
-	if err := r.ensureBucket(ctx); err != nil {
+	err := r.ensureBucket(ctx)
+	r.storeChecked = r.node.Client.Connected() && r.checkStore(ctx) // an empty NATS may be why the bucket cannot be created
+	if err != nil {
 		return err
 	}
 	if err := r.checkSyncs(ctx, nil); err != nil { // before this agent's definitions can take effect
@@ -199,7 +208,7 @@ func (r *Reconciler) join(ctx context.Context) error {
 	r.node.Client.Bucket().Start()
 	wait, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
-	err := r.node.Group.Start(wait)
+	err = r.node.Group.Start(wait)
 	if err == nil {
 		// Wait for the initial load, because the watch can deliver this agent's heartbeat just before it has caught up.
 		select {
