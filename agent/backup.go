@@ -36,7 +36,7 @@ func CreateBackup(ctx context.Context, cfg *config.Config, dir string, progress 
 		}
 		connection.NATS.Embedded = nil
 	} else if e != nil && store.FolderOf(e).IsEmpty() {
-		return BackupSummary{}, fmt.Errorf("there is no store in %s, so there is nothing to back up: check nats.embedded.store_dir; a relative path starts at the working folder", store.FolderOf(e))
+		return BackupSummary{}, fmt.Errorf("there is no store in %s, so there is nothing to back up: check nats.embedded.store_dir", store.FolderOf(e))
 	}
 	client, err := connectOnce(ctx, &connection, hclog.NewNullLogger(), running)
 	if err != nil {

@@ -79,7 +79,7 @@ type NATS struct {
 
 // Embedded configures a JetStream server that runs inside the agent.
 type Embedded struct {
-	// Folder of the server's files. In a container, put it on a volume.
+	// Folder of the server's files. A relative path starts at the folder of the configuration file. In a container, put it on a volume.
 	StoreDir string `yaml:"store_dir" as:"folder" default:"./data"`
 	// The address at which other NATS clients can connect. Absent: only the agent itself reaches the server.
 	Listen string `yaml:"listen" as:"address"`

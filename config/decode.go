@@ -58,6 +58,7 @@ type decoder struct {
 	// keys from newer versions.
 	lookup             func(string) (string, bool)
 	exists             func(path string) bool // if nil, the file system is not checked
+	folder             string                 // the folder of the file, or "" if it has none
 	allowUnsynced      string                 // the value of allowUnsyncedVariable
 	dev                bool                   // for LoadDev
 	forTools           bool                   // for LoadForTools

@@ -50,7 +50,7 @@ func load(path string, adjust func(*decoder)) (*Config, []Problem, error) {
 		return nil, nil, &Invalid{[]Problem{{path, 1, 1, "", "the file cannot be read: " + err.Error()}}, err}
 	}
 	d := newDecoder(path, len(data), os.LookupEnv)
-	d.exists, d.allowUnsynced = exists, os.Getenv(allowUnsyncedVariable)
+	d.exists, d.folder, d.allowUnsynced = exists, folderOf(path), os.Getenv(allowUnsyncedVariable)
 	adjust(d)
 	c, warnings, err := d.parse(data)
 	if err == nil && c.Agent.ID == "" {
@@ -61,7 +61,7 @@ func load(path string, adjust func(*decoder)) (*Config, []Problem, error) {
 
 // Parse is like Load, but parses data instead of reading a file. file is the name to show in problems. lookup returns
 // the values of variables; if it is nil, no variables are set. Unlike Load, Parse leaves a missing agent.id empty,
-// and ignores FAIRLEAD_ALLOW_UNSYNCED.
+// keeps a relative store_dir as it is, and ignores FAIRLEAD_ALLOW_UNSYNCED.
 func Parse(file string, data []byte, lookup func(string) (string, bool)) (*Config, []Problem, error) {
 	if lookup == nil {
 		lookup = func(string) (string, bool) { return "", false }

@@ -17,6 +17,7 @@ func (d *decoder) validate(c *Config) {
 	if d.isSet("nats") && !d.dev {
 		d.checkNATS(&c.NATS)
 		d.checkAllowUnsynced(&c.NATS)
+		d.resolveStoreDir(c.NATS.Embedded)
 	}
 	if d.privateDir != "" {
 		d.listenPrivately(&c.Listen)

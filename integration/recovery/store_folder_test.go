@@ -42,23 +42,35 @@ func realTempDir(t *testing.T) string {
 	return dir
 }
 
+// fileIn writes a configuration with a relative store into dir, and returns its path.
+func fileIn(t *testing.T, dir string) string {
+	t.Helper()
+	harness.Identity{Dir: dir}.Write(t, "fairlead.yaml", harness.ReadText(t, embeddedFile(t, "store_dir: data")))
+	return filepath.Join(dir, "fairlead.yaml")
+}
+
 func TestARelativeStoreIsNamedByItsAbsolutePath(t *testing.T) {
 	harness.Parallel(t)
-	file, home, elsewhere, backup := embeddedFile(t, "store_dir: data"), realTempDir(t), realTempDir(t), harness.TempDir(t)
+	home, elsewhere, backup := realTempDir(t), realTempDir(t), harness.TempDir(t)
+	file := fileIn(t, home)
 	output, _ := fairleadIn(t, home, "run", "--config", file, "--", "true")
 	harness.WantText(t, output, "creating a new, empty store", home+"/data")
-	output, code := fairleadIn(t, home, "run", "--config", file, "--", harness.Fairlead, "backup", "create", backup, "--config", file)
-	harness.Equal(t, "the exit code of a backup", code, 0)
+	output, code := fairleadIn(t, elsewhere, "run", "--config", file, "--", harness.Fairlead, "backup", "create", backup, "--config", file)
+	harness.Equal(t, "the exit code of a backup from another folder", code, 0)
 	harness.WantText(t, output, "opening the store", home+"/data")
 	harness.Equal(t, "the second start reports a new store", strings.Contains(output, "empty store"), false)
 
-	output, code = fairleadIn(t, elsewhere, "backup", "create", harness.TempDir(t), "--config", file)
-	harness.Equal(t, "the exit code of a backup from another folder", code, 1)
-	harness.WantText(t, output, "there is no store in "+elsewhere+"/data", "working folder")
+	other := fileIn(t, elsewhere)
+	output, code = fairleadIn(t, home, "run", "--config", other, "--", "true")
+	harness.Equal(t, "the exit code of a start that would leave a store behind", code, 78)
+	harness.WantText(t, output, home+"/data", elsewhere+"/data")
+	output, code = fairleadIn(t, elsewhere, "backup", "create", harness.TempDir(t), "--config", other)
+	harness.Equal(t, "the exit code of a backup without a store", code, 1)
+	harness.WantText(t, output, "there is no store in "+elsewhere+"/data")
 	_, err := os.Stat(elsewhere + "/data")
 	harness.Equal(t, "the backup has created nothing", errors.Is(err, fs.ErrNotExist), true)
 
-	output, _ = fairleadIn(t, elsewhere, "backup", "restore", backup, "--replace", "--config", file)
+	output, _ = fairleadIn(t, elsewhere, "backup", "restore", backup, "--replace", "--config", other)
 	harness.WantText(t, output, "creating a new, empty store in "+elsewhere+"/data", "restored 5 streams")
 	output, _ = fairleadIn(t, home, "backup", "restore", backup, "--replace", "--config", file)
 	harness.WantText(t, output, "restoring into the store "+home+"/data", "restored 5 streams")
@@ -67,10 +79,11 @@ func TestARelativeStoreIsNamedByItsAbsolutePath(t *testing.T) {
 // The absolute path is too long for the store's socket, but the configured one is not.
 func TestARelativeStoreInADeepFolderIsBackedUp(t *testing.T) {
 	harness.Parallel(t)
-	file, deep := embeddedFile(t, "store_dir: data"), filepath.Join(harness.TempDir(t), strings.Repeat("x", 100))
+	deep := filepath.Join(harness.TempDir(t), strings.Repeat("x", 100))
 	if err := os.Mkdir(deep, 0o700); err != nil {
 		t.Fatal(err)
 	}
+	file := fileIn(t, deep)
 	output, _ := fairleadIn(t, deep, "run", "--config", file, "--", harness.Fairlead, "backup", "create", "backup", "--config", file)
 	harness.WantText(t, output, "saved 5 streams")
 }
