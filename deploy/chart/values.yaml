@@ -21,8 +21,8 @@ config:
   #     unknown_kind_grace: 15m
   #     steps: true
   #     dead_letters: {overflow: ring}
-  #     limits: {max_bytes: 1GiB}
-  #     storage: {journal_bytes: 1GiB, delayed_bytes: 1GiB, dead_letter_bytes: 256MiB, history_bytes: 256MiB, step_bytes: 256MiB}
+  #     limits: {max_bytes: 1GiB, max_schedules_per_key: 1000}
+  #     storage: {journal_bytes: 1GiB, delayed_bytes: 1GiB, dead_letter_bytes: 256MiB, history_bytes: 256MiB, step_bytes: 256MiB, schedule_bytes: 64MiB}
   queues: []
 
 # Accepts a NATS without sync_interval: always, on which a power cut can lose confirmed jobs. It applies to agents and setup.

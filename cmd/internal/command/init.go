@@ -34,9 +34,9 @@ func (a *app) initCommand() *cobra.Command {
 		Use:   "init [--embedded] [--config FILE]",
 		Short: "Write a configuration file with the recommended settings",
 		Long: `Write a short configuration file with comments. The file defines one queue whose workers and storage
-are shared fairly between tenants. The queue has three priority levels, steps, and a history of
-ended jobs. Retries last about a day, and a job of a new kind waits up to 15 minutes for a worker
-that knows it. When dead letters fill their room, the oldest are dropped.
+are shared fairly between tenants. The queue has three priority levels, steps, schedules, and a
+history of ended jobs. Retries last about a day, and a job of a new kind waits up to 15 minutes
+for a worker that knows it. When dead letters fill their room, the oldest are dropped.
 
 The sizes need a NATS server with 4 GiB of storage for each queue. Lower them for a smaller server.
 On a cluster, each queue gets three replicas. An existing file is never overwritten.

@@ -19,7 +19,7 @@ func TestInitWritesTheRecommendedSettingsOnce(t *testing.T) {
 		t.Errorf("validate warns: %s", s.errs.String())
 	}
 	uncommented := strings.NewReplacer("# creds:", "creds:", "# replicas:", "replicas:", "# timeout:", "timeout:", "# plans:", "plans:", "#   default:", "  default:",
-		"# app_cancel:", "app_cancel:", "# max_schedules_per_key:", "max_schedules_per_key:").Replace(starterConfig)
+		"# app_cancel:", "app_cancel:").Replace(starterConfig)
 	cfg, warnings, err := config.Parse("fairlead.yaml", []byte(uncommented), nil)
 	if err != nil || len(warnings) > 0 {
 		t.Fatal(err, warnings)
@@ -44,11 +44,11 @@ func TestInitSetsSizesAndNoOtherLimit(t *testing.T) {
 		t.Fatal(err)
 	}
 	q := cfg.Queues[0]
-	if !q.FairShare.Storage || q.Timeout != 0 || len(q.Plans) > 0 || q.Steps == nil || q.DeadLetters.Overflow != config.OverflowRing {
+	if !q.FairShare.Storage || q.Timeout != 0 || len(q.Plans) > 0 || q.Steps == nil || q.Limits.MaxSchedulesPerKey == 0 || q.DeadLetters.Overflow != config.OverflowRing {
 		t.Errorf("the queue is %+v", q)
 	}
 	var total int64
-	for i, size := range []int64{q.Limits.MaxBytes, q.Storage.JournalBytes, q.Storage.DelayedBytes, q.Storage.DeadLetterBytes, q.Storage.HistoryBytes, q.Storage.StepBytes} {
+	for i, size := range []int64{q.Limits.MaxBytes, q.Storage.JournalBytes, q.Storage.DelayedBytes, q.Storage.DeadLetterBytes, q.Storage.HistoryBytes, q.Storage.StepBytes, q.Storage.ScheduleBytes} {
 		if size == 0 {
 			t.Errorf("stream %d has no size", i)
 		}

@@ -23,11 +23,11 @@ queues:
     # timeout: 30m                   # a run that takes longer fails, whatever limit its framework has
     # plans:
     #   default: {in_flight: 10}     # the most jobs that one tenant runs at a time, on all workers together
-    # These sizes are upper limits, 3840 MiB together. They set no disk space aside, but must fit into an
+    # These sizes are upper limits, 3904 MiB together. They set no disk space aside, but must fit into an
     # external NATS's storage limit. One tenant can use about half of each.
     limits:
       max_bytes: 1GiB                # the jobs
-      # max_schedules_per_key: 100   # let apps set this many schedules for each tenant
+      max_schedules_per_key: 1000    # let apps set this many schedules for each tenant
     storage:
       # replicas: 3                  # the default for a new queue on a NATS cluster
       journal_bytes: 1GiB
@@ -35,3 +35,4 @@ queues:
       dead_letter_bytes: 256MiB
       history_bytes: 256MiB
       step_bytes: 256MiB
+      schedule_bytes: 64MiB

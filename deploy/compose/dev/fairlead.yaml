@@ -20,10 +20,11 @@ queues:
     unknown_kind_grace: 15m
     steps: true
     dead_letters: {overflow: ring}
-    limits: {max_bytes: 1GiB}   # NATS reserves each size. One tenant can use about half of it
+    limits: {max_bytes: 1GiB, max_schedules_per_key: 1000}   # NATS reserves each size. One tenant can use about half of it
     storage:
       journal_bytes: 1GiB
       delayed_bytes: 1GiB
       dead_letter_bytes: 256MiB
       history_bytes: 256MiB
       step_bytes: 256MiB
+      schedule_bytes: 64MiB
