@@ -147,7 +147,7 @@ func TestEveryValueOfAFullFile(t *testing.T) {
 			Plans:                map[string]Plan{"default": {InFlight: 2, Rate: Rate{1000, time.Hour}, Burst: 10}, "premium": {Weight: 2500, InFlight: 10}},
 			Tenants:              map[string]string{"acme": "premium"},
 			Retry:                Retry{MaxAttempts: 7, Backoff: []time.Duration{time.Second, 90 * time.Second}, Jitter: 0.5},
-			DeadLetters:          DeadLetters{Enabled: true, MaxAge: 48 * time.Hour, RetryPriority: &two, Overflow: "ring"},
+			DeadLetters:          DeadLetters{Enabled: true, MaxAge: 48 * time.Hour, RetryPriority: &two, Overflow: "ring", MinAge: new(24 * time.Hour)},
 			AckWait:              20 * time.Second,
 			UnknownKindGrace:     14 * time.Minute,
 			TTL:                  time.Hour,

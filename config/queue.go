@@ -268,12 +268,26 @@ type DeadLetters struct {
 	MaxAge time.Duration `yaml:"max_age" default:"720h" range:"0s 87600h"`
 	// The maximum number of dead letters for each tenant. The oldest are dropped first. Absent: no limit.
 	MaxPerKey int64 `yaml:"max_per_key" range:"0 9007199254740992"`
-	// What happens when dead letters have no room. With `ring`, a tenant at its share loses its oldest, and so does a full stream. Absent: `wait`, which keeps the failed job in its queue until there is room.
+	// What happens when dead letters have no room. With `ring`, a tenant at its share loses its oldest, and so does a full stream, once they have reached `min_age`. Absent: `wait`, which keeps the failed job in its queue until there is room.
 	Overflow string `yaml:"overflow" oneof:"ring wait"`
+	// How long after its last failure a ring may drop a job. Until then, failed jobs wait in their queue for room. Absent: 168h, which is seven days.
+	MinAge *time.Duration `yaml:"min_age" range:"0s 87600h"`
 	// Level for dead letters that are retried. Default: their original level.
 	RetryPriority *int `yaml:"retry_priority" as:"level"`
 	// Whether jobs dropped by `overflow: ring` become dead letters.
 	Evicted bool `yaml:"evicted" default:"false"`
+}
+
+// defaultMinAge is the default of DeadLetters.MinAge. It is no tag, so that the stored definition of a queue without the
+// setting is the one that an agent of 1.3.0 stores.
+const defaultMinAge = 7 * 24 * time.Hour
+
+// RingAge returns how long after its last failure a ring may drop a job. ok is false unless the dead letters are a ring.
+func (d DeadLetters) RingAge() (age time.Duration, ok bool) {
+	if age = defaultMinAge; d.MinAge != nil {
+		age = *d.MinAge
+	}
+	return age, d.Overflow == OverflowRing
 }
 
 // Compress configures the compression of stored payloads.

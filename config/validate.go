@@ -87,6 +87,7 @@ func (d *decoder) checkQueue(at string, q *Queue) {
 	d.warn(len(q.FairShare.Weights) > 0 && !q.FairShare.Enabled, at+".fair_share.weights", "weights have no effect while fair_share is off")
 	d.warn(q.DeadLetters.MaxPerKey > 0 && !q.DeadLetters.Enabled, at+".dead_letters.max_per_key", "this setting has no effect with dead_letters.enabled: false")
 	d.warn(q.DeadLetters.Evicted && q.Limits.Overflow != OverflowRing, at+".dead_letters.evicted", "this setting has no effect without limits.overflow: ring")
+	d.warn(q.DeadLetters.MinAge != nil && q.DeadLetters.Overflow != OverflowRing, at+".dead_letters.min_age", "this setting has no effect without dead_letters.overflow: ring")
 	d.warn(q.DeadLetters.Overflow != "" && !q.DeadLetters.Enabled, at+".dead_letters.overflow", "this setting has no effect while dead_letters.enabled is false")
 	if from := at + ".fair_share.key_from"; q.FairShare.KeyFrom != nil {
 		header, json := d.isSet(from+".header"), d.isSet(from+".json")

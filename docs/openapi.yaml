@@ -1877,6 +1877,7 @@ components:
         controls: {$ref: "#/components/schemas/QueueControls"}
         leader: {type: string, description: "the agent that decides for the queue, and knows these numbers"}
         stopped_by: {type: array, items: {$ref: "#/components/schemas/Store"}, description: the stores that are so full that some jobs do not start}
+        failed_waiting: {type: integer, description: "the failed jobs that stay in the queue until they can become dead letters"}
         dead_dropped: {type: integer, format: int64, description: "the dead letters that the leader's agent has dropped since it started"}
         memory_needed_bytes: {type: integer, format: int64, description: "the memory limit that the agents should have; absent unless the leader is near its limit"}
         streams: {type: array, items: {$ref: "#/components/schemas/StreamUsage"}, description: "the queue's streams in NATS, except those that the agent could not read"}
@@ -2125,6 +2126,7 @@ components:
         snooze_reason: {type: string, description: "why the app snoozed it, until it starts again; it need not survive a change of leader"}
         output: {description: "done: the JSON value of the ack. That of a Django task has args and kwargs only with payload=true"}
         output_dropped: {type: boolean, description: "the output was too large to keep, or its worker could not send it"}
+        steps_note: {type: string, description: "says that a dead job has lost its steps"}
         payload_note: {type: string, description: "why a lookup by sequence or id with payload=true shows no payload"}
         content_type: {type: string, description: "this and the next three only with payload=true"}
         headers: {$ref: "#/components/schemas/Headers"}
@@ -2427,6 +2429,7 @@ components:
         enqueued_at: {type: string, format: date-time}
         died_at: {type: string, format: date-time}
         agent: {type: string, description: that moved it}
+        steps_note: {type: string, description: "says that the job has lost its steps; not in lists"}
         id: {type: string}
         kind: {$ref: "#/components/schemas/Kind"}
         lock: {$ref: "#/components/schemas/Lock"}
@@ -2459,6 +2462,7 @@ components:
         kind: {type: string, description: "with id or all: of this kind"}
         max: {type: integer, format: int64, minimum: 0, description: "with id or all: try so many"}
         from: {type: integer, format: int64, description: an earlier answer's next}
+        failed_until: {type: string, format: date-time, description: an earlier answer's failed_until}
         since: {type: string, minLength: 1, description: "with id or all: died at this time or later; a duration such as 2h counts back from now"}
         until: {description: "with id or all. A string: died at this time or earlier, written like since. A number: an earlier answer's until, which keeps within that time"}
         error: {type: string, minLength: 1, description: "with id or all: the last error contains this text"}
@@ -2472,6 +2476,7 @@ components:
         jobs: {type: array, description: "the new jobs, unless the call was for all", items: {$ref: "#/components/schemas/RetriedJob"}}
         next: {type: integer, format: int64, description: goes into the next call as from}
         until: {type: integer, format: int64, description: goes into the next call}
+        failed_until: {type: string, format: date-time, description: "goes into the next call, so that it also retries the failed jobs that were waiting for room"}
     RetriedJob:
       type: object
       required: [dead, seq]

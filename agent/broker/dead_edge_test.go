@@ -18,7 +18,7 @@ func (r *rig) giveUpTwice(stored time.Time, data, why string) {
 	m := &queue.Message{Seq: 7, Stored: stored, Line: "p0.a", Content: &nats.Msg{Data: []byte(data)}}
 	for range 2 {
 		done := make(chan error, 1)
-		r.Dead.Store(r.q, m, journal.Returned{Final: queue.Rejected, Attempt: 1, Why: why}, func(err error) { done <- err })
+		r.Dead.Store(r.q, m, journal.Returned{Final: queue.Rejected, Attempt: 1, Why: why}, false, func(err error) { done <- err })
 		if err := wait(r.t, done, "the dead letter"); err != nil {
 			r.t.Fatal(err)
 		}
@@ -69,7 +69,7 @@ func TestAMessageWithTheLargestHeadersBecomesADeadLetter(t *testing.T) {
 		content := &nats.Msg{Header: nats.Header{"X-Long": {strings.Repeat("x", 60_000)}}}
 		given := journal.Returned{Final: queue.Rejected, Attempt: 1, Why: strings.Repeat("<", 4096)} // six bytes each in JSON
 		done := make(chan error, 1)
-		r.Dead.Store(r.q, &queue.Message{Seq: 7, Stored: time.Now(), Line: "p0.a", Content: content}, given, func(err error) { done <- err })
+		r.Dead.Store(r.q, &queue.Message{Seq: 7, Stored: time.Now(), Line: "p0.a", Content: content}, given, false, func(err error) { done <- err })
 		if err := wait(t, done, "the dead letter"); err != nil {
 			t.Fatal(err)
 		}

@@ -253,7 +253,7 @@ func TestADeadLetterIsStoredOnce(t *testing.T) {
 		given := journal.Returned{Final: queue.Rejected, Attempt: 1}
 		for range 2 {
 			stored := make(chan error, 1)
-			r.Dead.Store(r.q, taken[0].Message, given, func(err error) { stored <- err })
+			r.Dead.Store(r.q, taken[0].Message, given, false, func(err error) { stored <- err })
 			if err := wait(t, stored, "the dead letter"); err != nil {
 				t.Fatal(err)
 			}

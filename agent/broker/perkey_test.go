@@ -145,7 +145,7 @@ func TestATenantKeepsOnlyItsNewestDeadLetters(t *testing.T) {
 		for seq, line := range []string{"p0.b", "p0.a", "p1.a", "p0.a", "p2.a", "p1.b", "p0.a", "p1.a", "p0.b"} {
 			m := &queue.Message{Seq: uint64(seq + 1), Stored: time.Now(), Line: line, Content: &nats.Msg{}}
 			done := make(chan error, 1)
-			r.Dead.Store(r.q, m, journal.Returned{Final: queue.Rejected, Attempt: 1}, func(err error) { done <- err })
+			r.Dead.Store(r.q, m, journal.Returned{Final: queue.Rejected, Attempt: 1}, false, func(err error) { done <- err })
 			if err := wait(t, done, "the dead letter"); err != nil {
 				t.Fatal(err)
 			}

@@ -74,7 +74,7 @@ type Op struct {
 	Origin  Delivery
 	Attempt int       // Out: the attempt's number, from 1; Back: the attempts used so far
 	Fence   uint64    // Out, Fence: the fencing token of a single active consumer
-	Until   time.Time // Back: the job does not start before this time; zero means at once
+	Until   time.Time // Back: the job does not start before this time, and zero means at once; with Final, see [Returned.FailedAt]
 	Why     string    // Done: the reason; Back: the last error; Plan: the plan; ReserveID: the holder
 	Final   string    // Back: why the job has failed permanently, such as "max_attempts", or ""
 	Seqs    []uint64  // Clean: messages to delete one by one

@@ -3,6 +3,7 @@ package leader
 import (
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/fairlead/fairlead/agent/queue"
 )
@@ -26,6 +27,12 @@ type deadLetters struct {
 	// failed has the jobs whose write has failed, by tenant. The tenants take turns, in the order of turns.
 	failed map[string][]uint64
 	turns  []string
+	aside  int    // the number of jobs in failed
+	urgent uint64 // the job whose next write may use the reserve, or 0; see [FailedQuery.MakeRoom]
+	// lackedRoom is true from a write that has found no room until no job is set aside after a write that succeeds.
+	lackedRoom bool
+	// agedAt is when failed was last searched for jobs that a ring may drop.
+	agedAt time.Time
 }
 
 func (d *deadLetters) add(seqs ...uint64) { d.waiting = append(d.waiting, seqs...) }
@@ -52,6 +59,7 @@ func (d *deadLetters) setAside(key string, seq uint64) {
 		d.turns = append(d.turns, key)
 	}
 	d.failed[key] = append(d.failed[key], seq)
+	d.aside++
 }
 
 // retryOf queues up to n of a tenant's failed writes again.
@@ -60,6 +68,7 @@ func (d *deadLetters) retryOf(key string, n int) {
 		n = min(n, len(seqs))
 		d.add(seqs[:n]...)
 		d.failed[key] = seqs[n:]
+		d.aside -= n
 	}
 }
 
@@ -78,12 +87,13 @@ func (d *deadLetters) probe() {
 
 // retryDeadLetters finds out whether the dead letters that have failed can be stored now.
 func (l *leader) retryDeadLetters() {
+	l.retryAgedJobs()
 	l.dead.probe()
 	l.moveDeadLetters()
 }
 
 func lacksRoom(err error) bool {
-	return errors.Is(err, ErrDeadLettersFull) || errors.Is(err, ErrDeadLetterShare)
+	return errors.Is(err, ErrDeadLettersFull) || errors.Is(err, ErrDeadLetterShare) || errors.Is(err, ErrRingFull)
 }
 
 // moveDeadLetters starts storing the dead letters of the jobs in l.dead, up to the limit on concurrent writes. A job is
@@ -100,13 +110,17 @@ func (l *leader) moveDeadLetters() {
 			l.dead.storing--
 			continue
 		}
+		urgent := l.dead.urgent == seq
+		if urgent {
+			l.dead.urgent = 0
+		}
 		done := func(err error) { l.handleDeadLetterResult(seq, err) }
 		l.readOne(seq, func(m *queue.Message) {
 			if m == nil {
 				done(nil)
 				return
 			}
-			l.w.DeadLetter(m, given, done)
+			l.w.DeadLetter(m, given, urgent, done)
 		})
 	}
 }
@@ -122,7 +136,8 @@ func (l *leader) handleDeadLetterResult(seq uint64, err error) {
 	if lacksRoom(err) && slices.ContainsFunc(l.dead.waiters, func(g *finishWaiter) bool { return g.erases != nil && *g.erases == key }) {
 		err = nil // the erasure would delete the dead letter anyway
 	}
-	if !errors.Is(err, ErrDeadLetterShare) { // that is no problem of the whole queue
+	l.dead.lackedRoom = lacksRoom(err) || l.dead.lackedRoom && l.dead.aside > 0
+	if !errors.Is(err, ErrDeadLetterShare) && !errors.Is(err, ErrRingFull) { // those are no problems of the whole queue
 		if err != nil && l.failures[storingDeadLetters].why == "" {
 			l.m.log.Warn("a failed job cannot be moved to the dead letters yet", "seq", seq, "error", err)
 		}

@@ -13,7 +13,7 @@ type fullDeadLetterWorld struct {
 	err error
 }
 
-func (w *fullDeadLetterWorld) DeadLetter(m *queue.Message, given journal.Returned, done func(error)) {
+func (w *fullDeadLetterWorld) DeadLetter(m *queue.Message, given journal.Returned, urgent bool, done func(error)) {
 	if err := w.err; err != nil {
 		delay := ms
 		if m.Seq == 1 {
@@ -22,7 +22,7 @@ func (w *fullDeadLetterWorld) DeadLetter(m *queue.Message, given journal.Returne
 		w.After(delay, func() { done(err) })
 		return
 	}
-	w.World.DeadLetter(m, given, done)
+	w.World.DeadLetter(m, given, urgent, done)
 }
 
 func TestAnErasureDropsOnlyItsOwnDeadLettersThatLackRoom(t *testing.T) {

@@ -105,8 +105,8 @@ func (w *slowLevelWorld) Read(r queue.Read, done func([]*queue.Message, bool, er
 	}
 }
 
-func (w *slowLevelWorld) DeadLetter(m *queue.Message, given journal.Returned, done func(error)) {
-	w.After(sec, func() { w.World.DeadLetter(m, given, done) })
+func (w *slowLevelWorld) DeadLetter(m *queue.Message, given journal.Returned, urgent bool, done func(error)) {
+	w.After(sec, func() { w.World.DeadLetter(m, given, urgent, done) })
 }
 
 func (s fixture) slowDown(level string) *slowLevelWorld {
@@ -156,13 +156,13 @@ type failingDeadLetterWorld struct {
 	err error
 }
 
-func (w *failingDeadLetterWorld) DeadLetter(m *queue.Message, given journal.Returned, done func(error)) {
+func (w *failingDeadLetterWorld) DeadLetter(m *queue.Message, given journal.Returned, urgent bool, done func(error)) {
 	if err := w.err; err != nil {
 		w.err = nil
 		w.After(ms, func() { done(err) })
 		return
 	}
-	w.World.DeadLetter(m, given, done)
+	w.World.DeadLetter(m, given, urgent, done)
 }
 
 func TestOnlyARefusedDeadLetterFailsItsReject(t *testing.T) {

@@ -24,6 +24,7 @@ func (l *leader) handleNumbers(keys int, reply func(*Answer)) {
 		if counter, ok := l.m.w.(interface{ DroppedDeadLetters() uint64 }); ok {
 			n.DeadDropped = counter.DroppedDeadLetters()
 		}
+		n.FailedWaiting = l.failedWaiting()
 		l.addAges(n, func() { reply(l.stampAnswer(Answer{Numbers: n, AtShare: l.q.AtShare(), Requires: l.log.Required()})) })
 	})
 }

@@ -40,14 +40,16 @@ func (l *leader) handleDeliveryQuery(d *DeliveryQuery, reply func(*Answer)) {
 // handleEnded tells an agent which of the given jobs have ended. The agent deletes their steps, so the reply waits
 // until the journal has recorded those ends. Otherwise the next leader could run one of the jobs again.
 func (l *leader) handleEnded(seqs []uint64, proveUnfinished bool, reply func(*Answer)) {
-	var ended []uint64
+	var ended, givenUp []uint64
 	for _, seq := range seqs {
 		if l.q.State().Finished.Has(seq) {
 			ended = append(ended, seq)
+		} else if l.q.State().Back[seq].Final != "" {
+			givenUp = append(givenUp, seq)
 		}
 	}
 	if proveUnfinished && len(ended) < len(seqs) {
 		l.proveLeadership()
 	}
-	l.commit(func() { reply(l.stampAnswer(Answer{Ended: ended})) })
+	l.commit(func() { reply(l.stampAnswer(Answer{Ended: ended, GivenUp: givenUp})) })
 }

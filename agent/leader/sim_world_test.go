@@ -337,7 +337,7 @@ func (a *simAgent) Remove(op journal.Op, done func(error)) {
 var errGraves = errors.New("the dead letters cannot be stored")
 
 // DeadLetter implements World. A dead letter is that of a sequence and a time: a server that lost its end gives sequences again.
-func (a *simAgent) DeadLetter(m *queue.Message, _ journal.Returned, done func(error)) {
+func (a *simAgent) DeadLetter(m *queue.Message, _ journal.Returned, _ bool, done func(error)) {
 	f := m.Content.(*jobRecord)
 	call(a, func(v *simServer) (bool, error) {
 		if v.s.p(v.s.w.deadLettersFull) {

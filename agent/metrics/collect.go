@@ -230,6 +230,7 @@ func (m *Metrics) collectSamples(out sink) {
 		}
 		collectStopped(out, s.QueueStatus)
 		out.count(deadLetters, s.Dead, s.Name)
+		out.count(failedWaiting, uint64(s.FailedWaiting), s.Name)
 		out.count(lostJobs, s.Lost, s.Name)
 		out.count(memoryNeeded, uint64(s.MemoryNeededBytes), s.Name)
 		out.count(storedNow, s.Stored, s.Name)

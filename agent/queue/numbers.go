@@ -32,6 +32,8 @@ type Numbers struct {
 	// StoppedBy and DeadDropped become the fields of [api.QueueStatus] with the same names.
 	StoppedBy   []api.Store `json:"stopped_by,omitempty"`
 	DeadDropped uint64      `json:"dead_dropped,omitempty"`
+	// FailedWaiting is the number of failed jobs whose dead letter could not be stored yet. The leader sets it.
+	FailedWaiting int `json:"failed_waiting,omitempty"`
 	// OldestRunnable is when the oldest job that could start now was stored, if that is known.
 	OldestRunnable time.Time `json:"oldest_runnable,omitzero"`
 }

@@ -216,7 +216,9 @@ func (q *Queue) buildBackOp(r *journal.Running, how Settlement, excused bool) jo
 			delay = q.retry.delay(&how, r.Attempt-int(r.Past.Excused))
 		}
 	}
-	if delay > 0 {
+	if op.Final != "" {
+		op.Until = q.now
+	} else if delay > 0 {
 		op.Until = q.now.Add(delay)
 	}
 	op.Past.Isolation = q.retry.isolationAfter(op.Attempt, op.Past)

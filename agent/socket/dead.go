@@ -108,7 +108,7 @@ func (x *exchange) handleRetryDead() (any, error) {
 		return nil, badRequest("the request must say which dead letters to retry, in one of three forms: %s", hint)
 	case len(r.Seqs) > maxDead:
 		return nil, badRequest("the seqs field can list at most %d sequence numbers: send fewer, or use {\"all\":true}", maxDead)
-	case len(r.Seqs) > 0 && (r.Query() != api.DeadQuery{} || r.Max != 0 || r.From != 0 || r.Until != 0):
+	case len(r.Seqs) > 0 && (r.Query() != api.DeadQuery{} || r.Max != 0 || r.From != 0 || r.Until != 0 || !r.FailedUntil.IsZero()):
 		return nil, badRequest(`"seqs" cannot be combined with filters or paging: remove "key", "reason", "kind", "since", "until", "error", "group", "max" and "from"`)
 	case r.Max < 0:
 		return nil, badRequest(`"max" cannot be negative: use 0 for no limit`)

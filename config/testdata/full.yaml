@@ -38,7 +38,7 @@ queues:
     plans: {default: {in_flight: 2, rate: 1000/h, burst: 10}, premium: {weight: 2.5, in_flight: 10}}
     tenants: {acme: premium}
     retry: {max_attempts: 7, backoff: [1s, 1m30s], jitter: 0.5}
-    dead_letters: {enabled: true, max_age: 48h, retry_priority: 2, evicted: false, overflow: ring}
+    dead_letters: {enabled: true, max_age: 48h, retry_priority: 2, evicted: false, overflow: ring, min_age: 24h}
     ack_wait: 20s
     unknown_kind_grace: 14m
     ttl: 1h

@@ -80,6 +80,7 @@ tests:
       - {eval_time: 6h, alertname: FairleadDeliveriesFail, exp_alerts: []}
       - {eval_time: 6h, alertname: FairleadLeasesExpire, exp_alerts: []}
       - {eval_time: 6h, alertname: FairleadDeadLetters, exp_alerts: []}
+      - {eval_time: 6h, alertname: FairleadFailedJobsWait, exp_alerts: []}
       - {eval_time: 6h, alertname: FairleadMessagesDropped, exp_alerts: []}
       - {eval_time: 6h, alertname: FairleadBurialsFail, exp_alerts: []}
       - {eval_time: 6h, alertname: FairleadSettlementsUnavailable, exp_alerts: []}
@@ -494,6 +495,16 @@ tests:
         alertname: FairleadDeadLetters
         exp_alerts:
           - {exp_labels: {severity: "warning", job: "fairlead", queue: "jobs", reason: "max_attempts"}, exp_annotations: {summary: 'Jobs of queue jobs became dead letters, max_attempts', runbook_url: 'https://github.com/fairlead/fairlead/blob/main/docs/operations.md#fairleaddeadletters'}}
+  - name: FairleadFailedJobsWait
+    interval: 1m
+    input_series:
+      - {series: 'fairlead_failed_jobs_waiting{job="fairlead",instance="a:9464",queue="jobs"}', values: '0x5 30x60'}
+    alert_rule_test:
+      - {eval_time: 9m, alertname: FairleadFailedJobsWait, exp_alerts: []}
+      - eval_time: 15m
+        alertname: FairleadFailedJobsWait
+        exp_alerts:
+          - {exp_labels: {severity: "warning", job: "fairlead", queue: "jobs"}, exp_annotations: {summary: '30 failed jobs stay in queue jobs, because its dead letters have no room', runbook_url: 'https://github.com/fairlead/fairlead/blob/main/docs/operations.md#fairleadfailedjobswait'}}
   - name: FairleadMessagesDropped
     interval: 1m
     input_series:

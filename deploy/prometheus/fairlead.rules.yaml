@@ -290,6 +290,13 @@ groups:
         annotations:
           summary: Jobs of queue {{ $labels.queue }} became dead letters, {{ $labels.reason }}
           runbook_url: https://github.com/fairlead/fairlead/blob/main/docs/operations.md#fairleaddeadletters
+      - alert: FairleadFailedJobsWait
+        expr: max by (job, namespace, queue) (fairlead_failed_jobs_waiting) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $value | humanize }} failed jobs stay in queue {{ $labels.queue }}, because its dead letters have no room'
+          runbook_url: https://github.com/fairlead/fairlead/blob/main/docs/operations.md#fairleadfailedjobswait
       - alert: FairleadMessagesDropped
         expr: sum by (job, namespace, queue, reason) (increase(fairlead_dropped_total{reason!="evicted"}[15m])) > 0
         for: 1m

@@ -50,7 +50,7 @@ var storageTrials = []struct {
 	}},
 	{"many results", []string{"history: 24h", "history: {max_jobs: 150}"}, func(q *sharedQueue) { floodHistory(q, 300, 10) }},
 	{"large results", nil, func(q *sharedQueue) { floodHistory(q, 80, 30_000) }},
-	{"a ring of dead letters", []string{"max_bytes: 2MiB", "max_bytes: 16MiB"}, func(q *sharedQueue) {
+	{"a ring of dead letters", []string{"max_bytes: 2MiB", "max_bytes: 16MiB", "{overflow: ring}", "{overflow: ring, min_age: 0s}"}, func(q *sharedQueue) {
 		floodDeadLetters(q)
 		harness.Eventually(q.T, "no failed job waits", harness.Timeout, func() bool { return q.agent().Queue("q").Delayed == 0 })
 		if status, h := q.agent().Queue("q"), q.holding("busy", api.StoreDead); status.DeadDropped < 100 || h.Held.Count < 60 || h.Used.Bytes > h.Limit.Bytes*7/10 {

@@ -159,6 +159,21 @@ func TestAYearsWorstOutageWarnsOfMemoryInTime(t *testing.T) {
 	t.Logf("%d hours later, the peak is %d MiB", hoursToReact, a.peakMiB)
 }
 
+func TestTheFailedJobsOfAStormFitIntoTheChartsMemory(t *testing.T) {
+	harness.BenchmarkOnly(t)
+	const chartRequestMiB = 256
+	a := startOrdinaryApp(t, appShapes[0], fileFromInit(t), 1)
+	a.handlers["bad"] = die
+	a.publish(125_000, "bad", "")
+	a.finish("bad")
+	a.wantFullSpeed("medium")
+	waiting := a.agent.Queue("q").FailedWaiting
+	a.measureMemory()
+	if t.Logf("%d failed jobs wait, and the peak is %d MiB", waiting, a.peakMiB); waiting < 90_000 || a.peakMiB > chartRequestMiB {
+		t.Fail()
+	}
+}
+
 func die(api.Delivery) api.Settlement { return api.Settlement{Result: api.Reject, Reason: traceback} }
 
 func backOff(api.Delivery) api.Settlement {
@@ -172,6 +187,7 @@ func sleepForWeeks(api.Delivery) api.Settlement {
 // liveThroughAYear runs a year's failures, month by month, behind one sleeping job. Good jobs leave nothing behind, so
 // a sample stands for them. No dead letter has the time to expire, which makes this harder than a real year.
 func (a *ordinaryApp) liveThroughAYear(deathsPerDay int) {
+	a.shortenTheWeek()
 	a.handlers["bad"], a.handlers["sleeper"] = die, sleepForWeeks
 	a.publish(1, "sleeper", "")
 	for range longtest.Size(2, 12) {
@@ -184,6 +200,27 @@ func (a *ordinaryApp) liveThroughAYear(deathsPerDay int) {
 	a.wantFullSpeed("medium")
 	a.wantNoFailedJobWaits()
 	harness.Equal(a.T, "the runs of the sleeping job", a.runs["sleeper"], 1)
+}
+
+// shortenTheWeek lets the ring drop a job after a second.
+func (a *ordinaryApp) shortenTheWeek() {
+	a.settings.YAML = strings.ReplaceAll(a.settings.YAML, "{overflow: ring}", "{overflow: ring, min_age: 1s}")
+	a.deploy()
+}
+
+// outlastAStorm checks that the failed jobs of a storm are kept for a week, and then need no operator.
+func (a *ordinaryApp) outlastAStorm() {
+	a.wantFullSpeed("medium")
+	harness.Eventually(a.T, "every failed job is kept", harness.Timeout, func() bool {
+		kept := 0
+		for _, name := range a.queues {
+			status := a.agent.Queue(name)
+			kept += int(status.Dead + status.Delayed)
+		}
+		return kept == a.runs["bad"]
+	})
+	a.shortenTheWeek()
+	a.wantNoFailedJobWaits()
 }
 
 func (a *ordinaryApp) wantNoFailedJobWaits() {
@@ -203,8 +240,7 @@ func (a *ordinaryApp) dieWithLocks(n int) {
 		}
 		a.finish("bad")
 	}
-	a.wantFullSpeed("medium")
-	a.wantNoFailedJobWaits()
+	a.outlastAStorm()
 }
 
 var largeStep = string(harness.OutputOf(40_000))
@@ -221,8 +257,7 @@ func (a *ordinaryApp) dieWithSteps() {
 	}
 	a.publish(a.scaled(20_000), "bad", "")
 	a.finish("bad")
-	a.wantFullSpeed("medium")
-	a.wantNoFailedJobWaits()
+	a.outlastAStorm()
 }
 
 func (a *ordinaryApp) retryAfterAnOutage() {

@@ -13,6 +13,7 @@
 //     outcome is unknown.
 //   - A retry removes a dead letter only after its copy is stored in the queue. Two concurrent retries of one dead
 //     letter store one copy.
+//   - A ring drops no failed job within dead_letters.min_age of its last failure.
 //   - The tenant's key, the headers and the payload stay as they were published.
 //
 // # Non-guarantees

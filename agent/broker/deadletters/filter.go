@@ -20,6 +20,8 @@ type Filter struct {
 	Since, Until time.Time
 	Error        string
 	Group        string
+	// FailedUntil excludes the jobs that have failed later, unless it is zero. Only [Letters.Page] applies it.
+	FailedUntil time.Time
 }
 
 // FilterOf returns the [Filter] that holds the conditions of an API query.

@@ -39,22 +39,24 @@ type Letters struct {
 	// PassSteps records that the job with the given sequence continues the steps of the dead letter d. It is called
 	// only if d.StepsOf is set, before the dead letter is deleted.
 	PassSteps func(ctx context.Context, d *Letter, seq uint64) error
-	// Stored is told the encoded key and the size of each new dead letter of a queue with fair_share.storage. It must not
-	// block, and may be nil.
-	Stored func(queue, token string, size int64)
+	// Died is called when a failed job of a queue with fair_share.storage has become a dead letter, or waits for room. It must
+	// not block, and may be nil.
+	Died func(queue string)
 	// Meter returns the meter of a queue's dead-letter stream. If it is nil, fair_share.storage does not apply.
 	Meter func(queue string) *shares.Meter
 	// Warn logs a problem that is not returned to any caller.
 	Warn func(sentence string, details ...any)
 
 	trimmer trimmer
-	rings   sync.Map // queue name -> a semaphore; see lockRing
+	rings   sync.Map // queue name -> *ring
 }
 
 // Letter is a stored dead letter: a job that its queue has given up on, with the details of its failure.
 type Letter struct {
 	api.DeadLetter
 	Position uint64 // its sequence in the dead-letter stream
+	// FailedAt is when its job last failed. That is before DiedAt, which is when the dead letter was stored.
+	FailedAt time.Time
 	// Standing is the status of the job's id, as reported by the queue's leader. Set it before calling Retry.
 	queue.Standing
 	// StepsOf names the job whose steps a retry continues, or is "" for a retry without steps. It starts as the value
@@ -84,7 +86,10 @@ func (l *Letters) parse(queue string, s *wire.Stored) (d *Letter, ok bool) {
 		return nil, false
 	}
 	f := headers.Read(s.Header)
-	d.StepsOf = f.StepsOf
+	d.StepsOf, d.FailedAt = f.StepsOf, r.FailedAt
+	if d.FailedAt.IsZero() {
+		d.FailedAt = s.Time
+	}
 	d.DeadLetter = api.DeadLetter{
 		Queue: queue, Seq: seq, Priority: r.Level, Unprioritised: level < 0, Key: key, Reason: r.Reason, Attempts: r.Attempts, LastError: r.Error,
 		EnqueuedAt: r.EnqueuedAt.UTC(), DiedAt: s.Time.UTC(), Agent: r.Agent, ID: f.ID, Kind: f.Kind, Weight: float64(f.Weight) / 1000,

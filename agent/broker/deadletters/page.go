@@ -36,7 +36,7 @@ func (l *Letters) Page(ctx context.Context, queue string, f Filter, from uint64,
 		return nil, nil
 	}
 	err = l.walk(ctx, queue, f.Key, from, limit, l.parse, func(d *Letter) bool {
-		if f.Matches(&d.DeadLetter) {
+		if f.Matches(&d.DeadLetter) && (f.FailedUntil.IsZero() || !d.FailedAt.After(f.FailedUntil)) {
 			page = append(page, d)
 		}
 		return len(page) < limit

@@ -33,8 +33,9 @@ type record struct {
 	Attempts   int       `json:"attempts"`
 	Level      int       `json:"level"` // the priority level at which the job was served
 	EnqueuedAt time.Time `json:"enqueued_at,omitzero"`
-	Agent      string    `json:"agent,omitempty"` // the agent that stored the dead letter
-	Error      string    `json:"error,omitempty"` // the last error
+	FailedAt   time.Time `json:"failed_at,omitzero"` // by the leader's clock; absent if it is unknown
+	Agent      string    `json:"agent,omitempty"`    // the agent that stored the dead letter
+	Error      string    `json:"error,omitempty"`    // the last error
 }
 
 // maxErrorBytes limits how much of an error's text is kept.
@@ -42,10 +43,11 @@ const maxErrorBytes = 4096
 
 // Store saves a job that has failed permanently as a dead letter, with its headers and payload. The [journal.Returned]
 // argument describes the failure. If the queue is configured to keep no dead letters for that kind of failure, Store
-// only counts the job as dropped.
+// only counts the job as dropped. It does the same if a ring has no room for a job that it may drop. An urgent dead
+// letter may exceed its tenant's share, and use a ring's reserve.
 //
 // Store calls done once. If done receives nil, the caller can remove the job from the queue.
-func (l *Letters) Store(def config.Queue, m *queue.Message, given journal.Returned, done func(error)) {
+func (l *Letters) Store(def config.Queue, m *queue.Message, given journal.Returned, urgent bool, done func(error)) {
 	if !def.DeadLetters.Enabled || given.Final == journal.Evicted && !def.DeadLetters.Evicted {
 		l.Counters.Dropped.Add(def.Name, given.Final)
 		done(nil)
@@ -58,23 +60,28 @@ func (l *Letters) Store(def config.Queue, m *queue.Message, given journal.Return
 		return
 	}
 	token, _ := names.EncodeKey(queue.AddressOf(&def, m.Line).Key) // cannot fail: buildLetter has encoded this key
-	w := &letterWrite{Letters: l, def: &def, token: token, job: m, letter: letter, evicted: given.Final == journal.Evicted}
+	w := &letterWrite{Letters: l, def: &def, token: token, job: m, letter: letter, evicted: given.Final == journal.Evicted, urgent: urgent}
 	w.start(func(err error) {
+		lacksRoom := errors.Is(err, wire.ErrQueueFull)
+		if def.FairShare.Storage && l.Died != nil && (err == nil || lacksRoom) {
+			l.Died(def.Name)
+		}
 		switch {
+		case lacksRoom && w.minAge() > 0 && w.mayDrop(given.Final, given.FailedAt()):
+			l.Counters.DeadTrimmed.Add(def.Name, "")
+			done(nil)
+			return
 		case err == nil:
 			l.Counters.Dead.Add(def.Name, given.Final)
 		case errors.Is(err, errStoredBefore):
 			err = nil
-		case errors.Is(err, errAtShare): // nothing has failed
+		case errors.Is(err, errAtShare), lacksRoom && w.minAge() > 0: // nothing has failed
 		case errors.Is(err, wire.ErrNobody):
 			l.Counters.DeadFailed.Add(1)
 			go func() { done(l.Wire.WhyNobody(l.Names.DeadStream(def.Name))) }() // this callback must not block
 			return
 		default:
 			l.Counters.DeadFailed.Add(1)
-		}
-		if err == nil && def.FairShare.Storage && l.Stored != nil {
-			l.Stored(def.Name, token, int64(letter.Size()))
 		}
 		if keep := def.DeadLetters.MaxPerKey; err == nil && keep > 0 {
 			l.scheduleTrim(queueTenant{def.Name, token}, keep)
@@ -162,7 +169,7 @@ func (l *Letters) buildLetter(def config.Queue, m *queue.Message, given journal.
 	h[headerExpectedLastSeq] = []string{"0"}
 	h["Nats-Expected-Stream"] = []string{l.Names.DeadStream(def.Name)}
 	letter := &nats.Msg{Subject: l.Names.DeadPrefix(def.Name) + class + "." + token + "." + seq, Header: h, Data: stored.Data}
-	r := record{Reason: given.Final, Attempts: given.Attempt, Level: a.Level, EnqueuedAt: m.Stored.UTC(), Agent: l.Agent, Error: given.Why}
+	r := record{Reason: given.Final, Attempts: given.Attempt, Level: a.Level, EnqueuedAt: m.Stored.UTC(), FailedAt: given.FailedAt().UTC(), Agent: l.Agent, Error: given.Why}
 	if len(r.Error) > maxErrorBytes {
 		r.Error = strings.ToValidUTF8(r.Error[:maxErrorBytes], "")
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/agent/leader"
 	"github.com/fairlead/fairlead/agent/queue"
+	"github.com/fairlead/fairlead/config"
 )
 
 // getMessage reads one message from the stream's leader in the background, and calls done on the event loop. The
@@ -248,12 +249,14 @@ func (w *World) RemoveDelayed(r delayed.Removal, done func(error)) {
 }
 
 // DeadLetter stores m as a dead letter, if the queue keeps dead letters.
-func (w *World) DeadLetter(m *queue.Message, given journal.Returned, done func(error)) {
+func (w *World) DeadLetter(m *queue.Message, given journal.Returned, urgent bool, done func(error)) {
 	def := w.def()
-	w.Dead.Store(def, m, given, func(err error) {
+	w.Dead.Store(def, m, given, urgent, func(err error) {
 		switch full, isFull := errors.AsType[*wire.FullError](err); {
 		case isFull && full.Reason == wire.FullShare:
 			err = leader.ErrDeadLetterShare
+		case isFull && def.DeadLetters.Overflow == config.OverflowRing:
+			err = leader.ErrRingFull
 		case isFull && def.FairShare.Storage:
 			err = leader.ErrDeadLettersFull
 		case wire.Unanswered(err):

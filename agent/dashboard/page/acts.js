@@ -136,7 +136,7 @@ export const retryAll = async (queue, match) => {
       .catch((error) => ({ retried: 0, failed: [{ error }] }));
     retried += done.retried;
     for (const { error } of done.failed) why = error.message;
-    next = done.next && { from: done.next, until: done.until };
+    next = done.next && { from: done.next, until: done.until, failed_until: done.failed_until };
     text(said, `${count(retried)} put back so far…`);
   }
   return `${plural(retried, 'job')} put back.${why && ` Not all: ${why}`}`;
@@ -165,6 +165,7 @@ export const openDead = async ({ queue, seq }) => {
   const headers = Object.fromEntries(Object.entries(letter.headers).map(([header, value]) => [`header ${header}`, value]));
   open(`Dead letter ${seq} of ${queue}`, {
     tenant: keyName(letter.key), level: letter.priority, reason, attempts: letter.attempts, 'last error': letter.last_error || '–',
+    ...(letter.steps_note && { steps: letter.steps_note }),
     published: letter.enqueued_at, died: letter.died_at, ...(letter.id && { id: letter.id }), ...(letter.lock && { lock: letter.lock }),
     ...(letter.content_type && { 'content type': letter.content_type }), ...headers,
   }, textOf(letter), [

@@ -125,6 +125,7 @@ func printDeadLetter(w io.Writer, d *api.DeadLetter) {
 	line("died at", d.DiedAt.Format(time.RFC3339Nano))
 	for _, v := range []struct{ name, value string }{
 		{"agent", d.Agent}, {"id", d.ID}, {"kind", d.Kind}, {"lock", formatLock(d.Lock, d.LockLimit)}, {"content type", d.ContentType},
+		{"no steps", d.StepsNote},
 	} {
 		if v.value != "" {
 			line(v.name, v.value)
@@ -276,8 +277,12 @@ func (a *app) retryDead(ctx context.Context, c *client.Client, queue string, r a
 			a.warnf("%d: %s", f.Seq, printable(f.Error.Error()))
 			full = full || f.Error.Code == api.CodeQueueFull && f.Error.Reason != "max_messages_per_key" && f.Error.Reason != api.ReasonShare
 		}
+		if !done.FailedUntil.IsZero() && total > 0 { // failed jobs that wait for room follow the dead letters
+			total = -1
+			bar.ChangeMax64(total)
+		}
 		_ = bar.Add(done.Retried + len(done.Failed))
-		if r.From, r.Until = done.Next, done.Until; r.From == 0 {
+		if r.From, r.Until, r.FailedUntil = done.Next, done.Until, done.FailedUntil; r.From == 0 {
 			break
 		}
 		if full {

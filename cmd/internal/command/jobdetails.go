@@ -122,6 +122,7 @@ func printJob(w io.Writer, j *api.Job) {
 
 // printSteps passes the job's steps, their costs and its waits for signals to the function that prints a line.
 func printSteps(line func(name, value string), j *api.Job) {
+	line("no steps", j.StepsNote)
 	for _, step := range j.Steps {
 		label := "step"
 		if step.Signal {

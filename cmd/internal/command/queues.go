@@ -110,6 +110,9 @@ func printQueue(w io.Writer, q *api.QueueStatus) {
 	for _, h := range q.HeldBack {
 		fmt.Fprintln(w, printable(h.Says))
 	}
+	if q.FailedWaiting > 0 {
+		fmt.Fprintf(w, "failed jobs that wait to become dead letters: %d\n", q.FailedWaiting)
+	}
 	if q.DeadDropped > 0 {
 		fmt.Fprintf(w, "dead letters dropped to make room, since the leader's agent started: %d\n", q.DeadDropped)
 	}

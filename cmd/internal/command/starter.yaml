@@ -18,7 +18,7 @@ queues:
     retry: {max_attempts: 12, backoff: [5s, 15s, 1m, 5m, 15m, 30m, 1h, 2h, 4h, 8h]}   # retries last about a day
     unknown_kind_grace: 15m          # a new kind of job waits for the deploy that brings its handler
     steps: true                      # let jobs store steps, and resume where they stopped
-    dead_letters: {overflow: ring}   # when failed jobs fill their room, the oldest are dropped
+    dead_letters: {overflow: ring}   # when failed jobs fill their room, those older than a week are dropped
     # app_cancel: single             # let apps cancel one job at a time, and not only operators
     # timeout: 30m                   # a run that takes longer fails, whatever limit its framework has
     # plans:

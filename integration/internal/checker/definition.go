@@ -54,10 +54,12 @@ type pressure struct {
 	grace          time.Duration // the unknown_kind_grace
 	smallStores    bool          // each stream but that of the jobs has the smallest size
 	deadRing       bool
+	keepsYoung     bool // the ring has its default min_age, so it drops nothing during a run
 }
 
 func drawPressure(t *rapid.T, d definition) pressure {
 	p := pressure{rate: oneOf(t, 0, 0, 0, 20), grace: millis(t, 0, 2000, 60_000), smallStores: !oneIn(t, 3), deadRing: oneIn(t, 2)}
+	p.keepsYoung = p.grace > 0
 	if d.plans {
 		p.planRate = oneOf(t, 0, 0, 10)
 	}
@@ -183,7 +185,8 @@ func (d definition) String() string {
 	add(&limits, d.maxRetrying > 0, "max_retrying: %d", d.maxRetrying)
 	add(&fields, len(limits) > 0, "limits: {%s}", strings.Join(limits, ", "))
 	add(&fields, d.grace > 0, "unknown_kind_grace: %s", d.grace)
-	add(&fields, d.deadRing, "dead_letters: {overflow: ring}")
+	add(&fields, d.deadRing && d.keepsYoung, "dead_letters: {overflow: ring}")
+	add(&fields, d.deadRing && !d.keepsYoung, "dead_letters: {overflow: ring, min_age: 0s}")
 	sizes := []string{"journal_bytes: 1MiB, delayed_bytes: 1MiB, dead_letter_bytes: 1MiB, schedule_bytes: 1MiB"}
 	add(&sizes, d.history, "history_bytes: 1MiB")
 	add(&sizes, d.steps, "step_bytes: 1MiB")

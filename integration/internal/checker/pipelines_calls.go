@@ -106,7 +106,7 @@ func (s *pipelineRun) hasEnded(p *pipeline) bool {
 func (s *pipelineRun) namesSmallSize() bool {
 	status, _ := decode[api.QueueStatus](s.insist(request{method: http.MethodGet, path: s.path("")}))
 	says := fmt.Sprint(status.Problems, status.Warnings, status.HeldBack)
-	return strings.Contains(says, "step_bytes") || strings.Contains(says, "dead_letter_bytes") && !s.queue.deadRing
+	return strings.Contains(says, "step_bytes") || strings.Contains(says, "dead_letter_bytes") && (!s.queue.deadRing || s.queue.keepsYoung)
 }
 
 func (s *pipelineRun) readPayment(p *pipeline) {

@@ -2,11 +2,12 @@
 //
 // # Format
 //
-// The stream has four kinds of message. Their subjects begin with the queue's prefix:
+// The stream has five kinds of message. Their subjects begin with the queue's prefix:
 //
 //	step.<tenant>.<job>.<hash>   one step: the body is its value, and the header Fairlead-Step its percent-encoded name
 //	heir.<tenant>.<job>.<seq>    an empty record: the job with this sequence continues these steps
 //	hold.<tenant>.<job>.<seq>    an empty record: the dead letter of the job with this sequence is being retried
+//	dropped.<tenant>.<seq>       an empty note: a ring has deleted the steps of the failed job with this sequence
 //	ballast.<n>                  zeros: a piece of the reserve, which keeps space for steps in a full NATS
 //
 // <job> is the sequence and the stored time, in nanoseconds, of the job that owns the steps: both in base 36, joined by
@@ -36,13 +37,14 @@
 // dead letters, and then the heirs. A job enters each of these before it leaves the previous one, so the sweep cannot
 // miss a job that moves.
 //
-// If the dead letters are a ring, a sweep also drops those whose steps crowd the stream, and then deletes their steps.
+// If the dead letters are a ring, a sweep also deletes their steps if those crowd the stream. It first drops the letters
+// that are old enough. A younger letter, or a failed job that waits to become one, stays and gets a note.
 //
 // # Guarantees
 //
 //   - A step is never overwritten.
 //   - A read returns all steps that were stored before it, or fails.
-//   - A sweep deletes no step of an unfinished job or of a dead letter. A damaged message does not stop it.
+//   - A sweep deletes no step of an unfinished job or, except in a ring, of a dead letter. A damaged message does not stop it.
 //   - A sweep deletes no outcome of a wait within [OutcomeGrace] of its job's end. Agents up to 0.8.0 do not wait.
 //
 // # Non-guarantees

@@ -19,13 +19,13 @@ func TestASweepWaitsOnceAndOnlyForOutcomes(t *testing.T) {
 		}
 		var signalling sync.Once
 		h := Holders{
-			Ended: func(ctx context.Context, seqs []uint64) (_ []uint64, err error) {
+			Ended: func(ctx context.Context, seqs []uint64) (_, _ []uint64, err error) {
 				signalling.Do(func() { // after the first scan
 					for i := 0; i < len(seqs) && err == nil; i++ {
 						_, _, err = s.PutStep(ctx, job("a", seqs[i]), api.Step{Name: "go", Signal: true, Value: []byte("2")})
 					}
 				})
-				return seqs, err
+				return seqs, nil, err
 			},
 			Dead: func(context.Context, string) (map[uint64]bool, error) { return map[uint64]bool{}, nil },
 		}

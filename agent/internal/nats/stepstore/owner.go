@@ -15,6 +15,7 @@ const (
 	stepToken    = "step"
 	heirToken    = "heir"
 	holdToken    = "hold"
+	noteToken    = "dropped"
 	reserveToken = "ballast"
 )
 

@@ -17,8 +17,9 @@ import (
 // deadRing collects, during one sweep, what is needed to choose the dead letters whose steps must go. It is nil unless
 // the dead letters are a ring, and its methods then do nothing.
 type deadRing struct {
-	drop  func(ctx context.Context, key string, seq uint64) error
-	bytes map[Owner]int64
+	drop    func(ctx context.Context, key string, seq uint64) (stays bool, err error)
+	bytes   map[Owner]int64
+	waiting map[uint64]bool // the failed jobs that wait to become dead letters
 
 	mu   sync.Mutex
 	dead []Owner // the owners whose steps only a dead letter keeps
@@ -28,7 +29,7 @@ func newDeadRing(h Holders) *deadRing {
 	if h.DropDead == nil {
 		return nil
 	}
-	return &deadRing{drop: h.DropDead, bytes: map[Owner]int64{}}
+	return &deadRing{drop: h.DropDead, bytes: map[Owner]int64{}, waiting: map[uint64]bool{}}
 }
 
 // scannedSize returns about how many bytes a message takes, of which a scan has read only the headers.
@@ -43,6 +44,14 @@ func (r *deadRing) addBytes(o Owner, size int) {
 	}
 }
 
+func (r *deadRing) addWaiting(seqs []uint64) {
+	for i := 0; r != nil && i < len(seqs); i++ {
+		r.waiting[seqs[i]] = true
+	}
+}
+
+func (r *deadRing) isWaiting(seq uint64) bool { return r != nil && r.waiting[seq] }
+
 func (r *deadRing) addDead(o Owner) {
 	if r != nil {
 		r.mu.Lock()
@@ -51,8 +60,9 @@ func (r *deadRing) addDead(o Owner) {
 	}
 }
 
-// dropSurplus drops the dead letters that [storage.Store.Surplus] chooses, and deletes their steps. ended lists the
-// owners that no unfinished job needs. Those without a dead letter must already be deleted.
+// dropSurplus deletes the steps of the dead letters that [storage.Store.Surplus] chooses. It drops those letters too, or
+// leaves a note if they are too young. ended lists the owners that no unfinished job needs. Those without a dead letter
+// must already be deleted.
 func (s *Store) dropSurplus(ctx context.Context, r *deadRing, ended claims, g *grace, results *tally) error {
 	if r == nil || len(r.dead) == 0 {
 		return nil
@@ -78,15 +88,32 @@ func (s *Store) dropSurplus(ctx context.Context, r *deadRing, ended claims, g *g
 		if !isSurplus {
 			continue
 		}
-		drops.Go(func() error {
-			o := r.dead[i]
-			for _, seq := range ended[o] {
-				if err := r.drop(ctx, o.Key, seq); err != nil {
-					return err
-				}
-			}
-			return s.deleteUnlessRetried(ctx, o, ended[o], g, results)
-		})
+		drops.Go(func() error { return s.dropOwner(ctx, r, r.dead[i], ended[r.dead[i]], g, results) })
 	}
 	return drops.Wait()
+}
+
+// dropOwner deletes the steps that the given jobs have kept.
+func (s *Store) dropOwner(ctx context.Context, r *deadRing, o Owner, seqs []uint64, g *grace, results *tally) error {
+	var staying []uint64
+	for _, seq := range seqs {
+		stays, err := r.drop(ctx, o.Key, seq)
+		if err != nil {
+			return err
+		}
+		if stays || r.isWaiting(seq) {
+			staying = append(staying, seq)
+		}
+	}
+	var own tally
+	err := s.deleteUnlessRetried(ctx, o, seqs, g, &own)
+	results.deleted.Add(own.deleted.Load())
+	if own.held.Load() {
+		results.held.Store(true)
+	}
+	// The notes come last, because the stream may have been full.
+	for i := 0; err == nil && own.deleted.Load() > 0 && i < len(staying); i++ {
+		err = s.writeNote(ctx, o.Key, staying[i])
+	}
+	return err
 }

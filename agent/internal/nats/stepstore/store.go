@@ -174,6 +174,8 @@ func (s *Store) Erase(ctx context.Context, key string, required bool, maxOverwri
 			return 0, false, err
 		}
 	}
-	_, err = s.Wire.Purge(ctx, s.stream(), 0, s.subject("*", key, "*", "*"))
+	if _, err = s.Wire.Purge(ctx, s.stream(), 0, s.subject("*", key, "*", "*")); err == nil {
+		_, err = s.Wire.Purge(ctx, s.stream(), 0, s.noteSubject(key, "*"))
+	}
 	return steps, removed >= steps, err // a sweep may have deleted some first
 }

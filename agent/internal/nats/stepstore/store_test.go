@@ -117,8 +117,8 @@ func TestASweepKeepsWhatAJobOrADeadLetterNeeds(t *testing.T) {
 		must(0, s.AddHeir(t.Context(), job("a", inherited), heir))
 		must(0, s.FillReserve(t.Context(), reservePieceSize))
 		swept := must(s.Collect(t.Context(), Holders{
-			Ended: func(_ context.Context, seqs []uint64) ([]uint64, error) {
-				return slices.DeleteFunc(slices.Clone(seqs), func(seq uint64) bool { return seq == running || seq == heir }), nil
+			Ended: func(_ context.Context, seqs []uint64) (_, _ []uint64, _ error) {
+				return slices.DeleteFunc(slices.Clone(seqs), func(seq uint64) bool { return seq == running || seq == heir }), nil, nil
 			},
 			Dead: func(ctx context.Context, _ string) (map[uint64]bool, error) {
 				return map[uint64]bool{dead: true}, s.AddHeir(ctx, job("a", retriedMeanwhile), lateHeir)
@@ -136,7 +136,7 @@ func TestASweepKeepsWhatAJobOrADeadLetterNeeds(t *testing.T) {
 }
 
 // allEnded is the Ended function of a queue without unfinished jobs.
-func allEnded(_ context.Context, seqs []uint64) ([]uint64, error) { return seqs, nil }
+func allEnded(_ context.Context, seqs []uint64) (_, _ []uint64, _ error) { return seqs, nil, nil }
 
 func TestARingFreesTheStepsOfItsOldestDeadLetters(t *testing.T) {
 	withStore(t, func(t *testing.T, s *Store, _ *bubble.NATS) {
@@ -152,7 +152,10 @@ func TestARingFreesTheStepsOfItsOldestDeadLetters(t *testing.T) {
 		if swept := must(s.Collect(t.Context(), h)); swept.Deleted != 0 {
 			t.Errorf("without a ring, the result is %+v", swept)
 		}
-		h.DropDead = func(_ context.Context, _ string, seq uint64) error { dropped.Store(seq, true); return nil }
+		h.DropDead = func(_ context.Context, _ string, seq uint64) (bool, error) {
+			dropped.Store(seq, true)
+			return false, nil
+		}
 		if swept := must(s.Collect(t.Context(), h)); swept.Deleted != 2 {
 			t.Errorf("with a ring, the result is %+v", swept)
 		}

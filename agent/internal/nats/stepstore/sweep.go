@@ -28,11 +28,13 @@ const maxDamageProbes = 16
 type Holders struct {
 	// Ended returns those of the given jobs that have left the queue for good. A dead job must count as ended only once
 	// its dead letter is stored.
-	Ended func(ctx context.Context, seqs []uint64) ([]uint64, error)
+	// failed lists those that have failed for good, and wait to become dead letters.
+	Ended func(ctx context.Context, seqs []uint64) (ended, failed []uint64, err error)
 	// Dead returns the sequences of the tenant's jobs that have a dead letter.
 	Dead func(ctx context.Context, key string) (map[uint64]bool, error)
-	// DropDead drops the dead letter of the tenant's job seq, if it has one. It is nil unless the dead letters are a ring.
-	DropDead func(ctx context.Context, key string, seq uint64) error
+	// DropDead drops the dead letter of the tenant's job seq, if it has one, unless it is so young that it stays. It is nil
+	// unless the dead letters are a ring.
+	DropDead func(ctx context.Context, key string, seq uint64) (stays bool, err error)
 }
 
 // claims lists the jobs that may need an owner's steps: the owner itself, and then its heirs.
@@ -68,7 +70,7 @@ func (s *Store) Collect(ctx context.Context, h Holders) (swept Swept, err error)
 	if err != nil {
 		return swept, err
 	}
-	if err := all.dropUnfinished(ctx, h); err != nil {
+	if err := all.dropUnfinished(ctx, h, ring); err != nil {
 		return swept, err
 	}
 	g.begin()
@@ -85,11 +87,15 @@ func (s *Store) Collect(ctx context.Context, h Holders) (swept Swept, err error)
 		reads.Go(func() error {
 			dead, err := h.Dead(readCtx, key)
 			for _, o := range owners {
-				if err != nil || slices.ContainsFunc(all[o], func(seq uint64) bool { return dead[seq] }) {
+				switch kept := err != nil || slices.ContainsFunc(all[o], func(seq uint64) bool { return dead[seq] || ring.isWaiting(seq) }); {
+				case kept && o.isNote():
+				case kept:
 					ring.addDead(o)
-					continue
+				case o.isNote():
+					deletes.Go(func() error { return s.deleteNote(deleteCtx, o, &results) })
+				default:
+					deletes.Go(func() error { return s.deleteUnlessRetried(deleteCtx, o, all[o], g, &results) })
 				}
-				deletes.Go(func() error { return s.deleteUnlessRetried(deleteCtx, o, all[o], g, &results) })
 			}
 			return err
 		})
@@ -109,6 +115,9 @@ func (s *Store) scanClaims(ctx context.Context, swept *Swept, ring *deadRing, g 
 	keys := map[string]string{} // a key points into its subject, so keep only one subject for each tenant
 	damaged, err := s.eachMessage(ctx, func(m *wire.Stored) {
 		a, ok := s.parseSubject(m.Subject)
+		if !ok {
+			a.owner, ok = s.parseNote(m.Subject)
+		}
 		if !ok {
 			swept.Reserve = swept.Reserve || strings.HasPrefix(m.Subject, s.reserveSubject(""))
 			return
@@ -161,20 +170,22 @@ func (s *Store) eachMessage(ctx context.Context, f func(*wire.Stored)) (damaged 
 	return damaged, err
 }
 
-// dropUnfinished removes the owners whose steps an unfinished job needs.
-func (c claims) dropUnfinished(ctx context.Context, h Holders) error {
+// dropUnfinished removes the owners whose steps an unfinished job needs. In a ring, a failed job that waits for room counts
+// as a dead letter.
+func (c claims) dropUnfinished(ctx context.Context, h Holders, ring *deadRing) error {
 	ended := map[uint64]bool{}
 	for batch := range slices.Chunk(slices.Concat(slices.Collect(maps.Values(c))...), endedBatch) {
-		seqs, err := h.Ended(ctx, batch)
+		seqs, failed, err := h.Ended(ctx, batch)
 		if err != nil {
 			return err
 		}
 		for _, seq := range seqs {
 			ended[seq] = true
 		}
+		ring.addWaiting(failed)
 	}
 	maps.DeleteFunc(c, func(_ Owner, seqs []uint64) bool {
-		return slices.ContainsFunc(seqs, func(seq uint64) bool { return !ended[seq] })
+		return slices.ContainsFunc(seqs, func(seq uint64) bool { return !ended[seq] && !ring.isWaiting(seq) })
 	})
 	return nil
 }

@@ -4,13 +4,18 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/broker"
 	"github.com/fairlead/fairlead/agent/broker/deadletters"
 	"github.com/fairlead/fairlead/agent/internal/service/admin/repair"
 	"github.com/fairlead/fairlead/agent/internal/service/apierror"
+	"github.com/fairlead/fairlead/agent/leader"
 )
+
+// maxLeaderWait limits how long a retry waits for the leader, because dead letters can be retried without one.
+const maxLeaderWait = 2 * time.Second
 
 // deadLetters returns a [repair.Service] for the dead letters of a queue.
 func (svc *Service) deadLetters(queue string) *repair.Service {
@@ -21,6 +26,14 @@ func (svc *Service) deadLetters(queue string) *repair.Service {
 		Stored:       func(r broker.Receipt) { svc.publisher.AnnounceStored(queue, r, nil) },
 		Publish: func(ctx context.Context, p broker.Publication) (broker.Receipt, error) {
 			return svc.publisher.Publish(ctx, queue, p)
+		},
+		AskAboutFailed: func(ctx context.Context, q leader.FailedQuery) *leader.FailedAnswer {
+			ctx, cancel := context.WithTimeout(ctx, maxLeaderWait)
+			defer cancel()
+			if answer, err := svc.node.AskLeader(ctx, queue, leader.Do{Failed: &q}.Optional()); err == nil {
+				return answer.Failed
+			}
+			return nil
 		},
 		AwaitBackups: svc.node.AwaitBackups,
 		KeepSteps: func(ctx context.Context, d *deadletters.Letter) error {
@@ -41,7 +54,21 @@ func (svc *Service) DeadSummary(ctx context.Context, queue string, q api.DeadQue
 
 // DeadLetter returns the dead letter of job seq, including its payload.
 func (svc *Service) DeadLetter(ctx context.Context, queue string, seq uint64) (*api.DeadLetter, error) {
-	return svc.deadLetters(queue).Get(ctx, seq)
+	d, err := svc.deadLetters(queue).Get(ctx, seq)
+	if err == nil {
+		d.StepsNote = svc.stepsNote(ctx, queue, d.Key, seq)
+	}
+	return d, err
+}
+
+// stepsNote says if a ring has deleted the steps of a failed job. It returns "" if it has not, or if that cannot be read.
+func (svc *Service) stepsNote(ctx context.Context, queue, key string, seq uint64) string {
+	if def, _ := svc.node.Definition(queue); def.Steps != nil {
+		if dropped, _ := svc.node.Client.Steps(queue).WereDropped(ctx, key, seq); dropped {
+			return "its steps were deleted to make room for those of running jobs (storage.step_bytes), so a retry starts from the beginning"
+		}
+	}
+	return ""
 }
 
 // RetryDead puts the dead letters that r selects back into their queue. If the level argument is not nil, it sets their

@@ -13,6 +13,7 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/service/admin/repair"
 	"github.com/fairlead/fairlead/agent/internal/service/apierror"
 	"github.com/fairlead/fairlead/agent/internal/service/servicetest"
+	"github.com/fairlead/fairlead/agent/leader"
 )
 
 // The ring drops the dead letter, and two sweeps follow, after the retry has read the letter.
@@ -26,16 +27,17 @@ func TestARetryBesideTheRingKeepsItsStepsOrQueuesNoJob(t *testing.T) {
 		{all: true, want: "1 0 [1]"},
 		{want: "1 0 [1]"},
 	} {
-		servicetest.Run(t, "queues: [{name: q, fair_share: true, steps: true}]", func(t *testing.T, f *servicetest.Fixture) {
+		servicetest.Run(t, "queues: [{name: q, fair_share: true, steps: true, dead_letters: {overflow: ring, min_age: 0s}}]", func(t *testing.T, f *servicetest.Fixture) {
 			ctx, job := t.Context(), f.Start(broker.Publication{Key: "acme"})
 			_, _, err := f.Steps.PutStep(ctx, job.Message, "pay", []byte("1"))
 			servicetest.Must(t, err)
 			f.Settle(job, api.Reject)
 			dropAndSweep := func() {
-				servicetest.Must(t, f.Client.Dead.DropForRoom(ctx, "q", "acme", job.Message.Seq))
+				_, err := f.Client.Dead.DropForRoom(ctx, *f.Queue, "acme", job.Message.Seq)
+				servicetest.Must(t, err)
 				for range 2 {
 					servicetest.Must(t, f.Client.Steps("q").Sweep(ctx, stepstore.Holders{
-						Ended: func(_ context.Context, seqs []uint64) ([]uint64, error) { return seqs, nil },
+						Ended: func(_ context.Context, seqs []uint64) (_, _ []uint64, _ error) { return seqs, nil, nil },
 						Dead: func(ctx context.Context, key string) (map[uint64]bool, error) {
 							return f.Client.Dead.SeqsOf(ctx, "q", key)
 						},
@@ -44,8 +46,9 @@ func TestARetryBesideTheRingKeepsItsStepsOrQueuesNoJob(t *testing.T) {
 			}
 			service := &repair.Service{
 				Broker: f.Client, Queue: *f.Queue, BrokerError: apierror.Broker, PublishError: apierror.Broker,
-				Stored:       func(r broker.Receipt) { f.Publisher.AnnounceStored("q", r, nil) },
-				AwaitBackups: func(context.Context) {},
+				Stored:         func(r broker.Receipt) { f.Publisher.AnnounceStored("q", r, nil) },
+				AskAboutFailed: func(context.Context, leader.FailedQuery) *leader.FailedAnswer { return nil },
+				AwaitBackups:   func(context.Context) {},
 				KeepSteps: func(ctx context.Context, d *deadletters.Letter) error {
 					if c.dropsFirst {
 						dropAndSweep()

@@ -120,6 +120,7 @@ func (rep *Reporter) queueStatus(ctx context.Context, def config.Queue, keys int
 	q := counts.Status(def, answer.Numbers, delayed)
 	q.Leader, q.Advice = answer.Leader, counts.Advice(def, q)
 	q.MemoryNeededBytes, q.StoppedBy, q.DeadDropped = answer.Numbers.MemoryNeeded, answer.Numbers.StoppedBy, answer.Numbers.DeadDropped
+	q.FailedWaiting = answer.Numbers.FailedWaiting
 	q.JournalRequires, q.AtShare, q.Kinds = answer.Requires, answer.AtShare, answer.Numbers.Kinds
 	for _, k := range answer.Numbers.Busiest {
 		q.Busiest = append(q.Busiest, rep.KeyStat(def, k))

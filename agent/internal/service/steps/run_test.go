@@ -37,8 +37,11 @@ func withStream(t *testing.T, ended func([]uint64) ([]uint64, error), f func(*te
 			t.Fatal(err)
 		}
 		f(t, newStream(t.Context(), &stepstore.Store{Wire: w, Names: n, Queue: "q"}, stepstore.Holders{
-			Ended: func(_ context.Context, seqs []uint64) ([]uint64, error) { return ended(seqs) },
-			Dead:  func(context.Context, string) (map[uint64]bool, error) { return map[uint64]bool{}, nil },
+			Ended: func(_ context.Context, seqs []uint64) (over, _ []uint64, err error) {
+				over, err = ended(seqs)
+				return over, nil, err
+			},
+			Dead: func(context.Context, string) (map[uint64]bool, error) { return map[uint64]bool{}, nil },
 		}, func() bool { return true }))
 	})
 }

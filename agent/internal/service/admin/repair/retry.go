@@ -45,7 +45,9 @@ type retry struct {
 	restart    bool   // the new jobs start without steps
 	reportJobs bool   // the caller wants the sequences of the new jobs
 	next       uint64 // the position after the last dead letter that byFilter has tried
+	left       int    // how many more dead letters byFilter may examine
 	result     api.DeadRetried
+	backlog    backlog
 }
 
 // bySequence retries the dead letters of the jobs with the given sequence numbers, and records the results in r. Once
@@ -60,7 +62,7 @@ func (r *retry) bySequence(ctx context.Context, seqs []uint64) {
 		if err != nil {
 			err = r.letterError(seq, err)
 		} else {
-			err = r.retryLetter(ctx, d)
+			err = r.retryWithRoom(ctx, d)
 		}
 		if err != nil && r.recordFailure(seq, err) {
 			for _, untried := range seqs[i+1:] {
@@ -74,29 +76,50 @@ func (r *retry) bySequence(ctx context.Context, seqs []uint64) {
 // byFilter retries the dead letters that match the request's filters, in order. It stops early if the queue is full. If
 // an error occurs after some progress, byFilter sets the result's Next cursor and returns nil. The caller then learns
 // what was done, and gets the error from its next call.
+//
+// It goes on with the jobs that had already failed at the first call, but were still waiting to become dead letters.
 func (r *retry) byFilter(ctx context.Context, request api.DeadRetry) error {
 	filter := deadletters.FilterOf(request.Query())
+	r.findBacklog(ctx, request)
 	last, err := r.lastPosition(ctx, request)
-	r.next = request.From
-	left := cmp.Or(request.Max, math.MaxInt)
-	for stop := false; err == nil && !stop && left > 0 && r.next <= last; {
-		var page []*deadletters.Letter
-		if page, err = r.findUpTo(ctx, filter, r.next, last, min(left, pageSize)); err != nil {
-			break
-		}
-		if len(page) == 0 {
-			return nil
-		}
-		left -= len(page)
-		stop, err = r.retryPage(ctx, page)
+	r.next, r.left = request.From, cmp.Or(request.Max, math.MaxInt)
+	complete := false
+	if err == nil {
+		complete, err = r.retryUpTo(ctx, filter, last)
 	}
-	if r.next == request.From {
+	if complete && !r.backlog.failedUntil.IsZero() {
+		complete, err = r.retryBacklog(ctx, filter)
+	}
+	switch {
+	case complete:
+		return nil
+	case r.next == request.From:
 		return r.BrokerError(err)
 	}
-	if r.next <= last {
-		r.result.Next, r.result.Until = r.next, last
-	}
+	r.result.Next, r.result.Until, r.result.FailedUntil = r.next, last, r.backlog.failedUntil
 	return nil
+}
+
+// retryUpTo retries the matching dead letters from r.next to the position last. complete is false if it has stopped early.
+func (r *retry) retryUpTo(ctx context.Context, filter deadletters.Filter, last uint64) (complete bool, err error) {
+	for r.next <= last {
+		if r.left == 0 {
+			return false, nil
+		}
+		page, err := r.findUpTo(ctx, filter, r.next, last, min(r.left, pageSize))
+		if err != nil {
+			return false, err
+		}
+		if len(page) == 0 {
+			r.next = last + 1
+			break
+		}
+		r.left -= len(page)
+		if stop, err := r.retryPage(ctx, page); stop {
+			return r.next > last && r.backlog.failedUntil.IsZero(), err
+		}
+	}
+	return true, nil
 }
 
 // lastPosition returns the stream position at which a retry of dead letters must stop. Dead letters after that position
@@ -105,7 +128,7 @@ func (r *retry) byFilter(ctx context.Context, request api.DeadRetry) error {
 // The position also excludes jobs that died after request.DiedUntil. That is necessary because a client that continues
 // the retry sends only the position, and not the time.
 func (r *retry) lastPosition(ctx context.Context, request api.DeadRetry) (uint64, error) {
-	if request.Until != 0 {
+	if request.Until != 0 || !request.FailedUntil.IsZero() {
 		return request.Until, nil
 	}
 	last, err := r.Broker.Dead.Last(ctx, r.Queue.Name)
@@ -131,11 +154,11 @@ func (r *retry) retryPage(ctx context.Context, page []*deadletters.Letter) (stop
 		}
 		for _, d := range letters {
 			r.next = d.Position + 1
-			err := r.retryLetter(ctx, d)
+			err := r.retryWithRoom(ctx, d)
 			if refusal, ok := errors.AsType[*api.Error](err); ok && refusal.Code == api.CodeNotFound {
 				continue // like a letter that had gone before it was loaded
 			}
-			if err != nil && (r.recordFailure(d.Seq, err) || len(r.result.Failed) >= maxFailures) {
+			if err != nil && (r.recordFailure(d.Seq, err) || len(r.result.Failed) >= maxFailures) || r.backlog.isCallOver() {
 				return true, nil
 			}
 		}

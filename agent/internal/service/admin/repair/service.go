@@ -10,6 +10,7 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/broker"
 	"github.com/fairlead/fairlead/agent/broker/deadletters"
+	"github.com/fairlead/fairlead/agent/leader"
 	"github.com/fairlead/fairlead/config"
 )
 
@@ -37,6 +38,8 @@ type Service struct {
 	AwaitBackups func(context.Context)
 	// KeepSteps prepares a dead letter so that its retry continues its steps; see [broker.Client.KeepSteps].
 	KeepSteps func(context.Context, *deadletters.Letter) error
+	// AskAboutFailed asks the queue's leader about the failed jobs that wait for room. Its answer is nil if it cannot say.
+	AskAboutFailed func(context.Context, leader.FailedQuery) *leader.FailedAnswer
 	// PublishError converts the broker's error from a failed publish into an API error. BrokerError converts all other
 	// errors, and must return nil for nil.
 	PublishError, BrokerError func(error) error
