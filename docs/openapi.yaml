@@ -1307,7 +1307,7 @@ components:
     RunningDelivery: {name: Fairlead-Delivery, in: header, schema: {type: string}, description: "the token of the running job whose handler sends this request. The job's first publishes may then exceed its tenant's share of storage. It is not stored. A token that this agent does not hold has no effect"}
     LockLimit: {name: Fairlead-Lock-Limit, in: header, schema: {$ref: "#/components/schemas/LockLimit"}}
     OfKind: {name: kind, in: query, description: of this kind only, schema: {$ref: "#/components/schemas/Kind", minLength: 1}}
-    OfReason: {name: reason, in: query, description: "given up for this reason only", schema: {enum: [max_attempts, rejected, evicted]}}
+    OfReason: {name: reason, in: query, description: "given up for this reason only", schema: {enum: [max_attempts, rejected, evicted, revived]}}
     DiedSince: {name: since, in: query, description: "died at this time or later; a duration such as 2h counts back from now", schema: {type: string, minLength: 1}}
     DiedUntil: {name: until, in: query, description: "died at this time or earlier; a duration such as 2h counts back from now", schema: {type: string, minLength: 1}}
     OfError: {name: error, in: query, description: "the last error contains this text; case matters", schema: {type: string, minLength: 1}}
@@ -2423,7 +2423,7 @@ components:
         priority: {type: integer, format: int64, description: the level that it was served at}
         unprioritised: {type: boolean, description: it was published without a priority}
         key: {type: string}
-        reason: {enum: [max_attempts, rejected, evicted]}
+        reason: {enum: [max_attempts, rejected, evicted, revived]}
         attempts: {type: integer, format: int64}
         last_error: {type: string}
         enqueued_at: {type: string, format: date-time}
@@ -2458,7 +2458,7 @@ components:
         priority: {$ref: "#/components/schemas/Level"}
         restart: {type: boolean, description: "start the new jobs without their stored steps"}
         key: {type: string, description: "with id or all: of this tenant"}
-        reason: {enum: [max_attempts, rejected, evicted], description: "with id or all: with this reason"}
+        reason: {enum: [max_attempts, rejected, evicted, revived], description: "with id or all: with this reason"}
         kind: {type: string, description: "with id or all: of this kind"}
         max: {type: integer, format: int64, minimum: 0, description: "with id or all: try so many"}
         from: {type: integer, format: int64, description: an earlier answer's next}

@@ -2,8 +2,12 @@ package api
 
 import "time"
 
+// DeadRevived is the reason of a delayed job that NATS has brought back after its deletion. It has probably run or been
+// cancelled, so only a request with its sequence or this reason retries it.
+const DeadRevived = "revived"
+
 // DeadReasons returns the reasons for which a job becomes a dead letter.
-func DeadReasons() []string { return []string{"max_attempts", "rejected", "evicted"} }
+func DeadReasons() []string { return []string{"max_attempts", "rejected", "evicted", DeadRevived} }
 
 // DeadSummary is the response to GET /v1/queues/{queue}/dead/summary.
 type DeadSummary struct {

@@ -1,12 +1,14 @@
 package leader
 
 import (
+	"time"
+
 	"github.com/fairlead/fairlead/agent/internal/core/delayed"
 	"github.com/fairlead/fairlead/agent/internal/core/ids"
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// Delays is a request to the leader about delayed jobs. Set exactly one field besides ReadAfter, and send the request
+// Delays is a request to the leader about delayed jobs. Set exactly one field besides ReadAfter and Stream, and send the request
 // with [Do.Optional].
 type Delays struct {
 	// Published reports a delayed job that was just stored. The answer has a Claim.
@@ -21,6 +23,10 @@ type Delays struct {
 	ReadAfter *delayed.Stamp `json:"read_after,omitempty"`
 	// Moved lists the handles of jobs that were copied into the queue, and whose originals were deleted.
 	Moved []string `json:"moved,omitempty"`
+	// Stream accompanies Due, Reading and Floor, if the mover has just looked at the stream of delayed jobs.
+	Stream *delayed.Stream `json:"stream,omitempty"`
+	// Floor reports that the stream has no job that was stored and due by this time.
+	Floor time.Time `json:"floor,omitzero"`
 }
 
 // Suppressed describes the publish of a delayed job that JetStream rejected as a duplicate. It holds the job's id, and
@@ -35,6 +41,10 @@ type Ruling struct {
 	ids.Claim
 	Enter []bool         `json:"enter,omitempty"` // for each job in Delays.Due: whether to copy it into the queue
 	Stamp *delayed.Stamp `json:"stamp,omitempty"`
+	// Revived lists the handles of those whose copy must be marked as revived.
+	Revived []string `json:"revived,omitempty"`
+	// WantsFloor, in the answer to Reading with a Stream, says that a report of the floor would be of use.
+	WantsFloor bool `json:"wants_floor,omitempty"`
 }
 
 // handleDelays decides a request about delayed jobs, such as which due jobs to copy into the queue. If the decision
@@ -45,18 +55,27 @@ type Ruling struct {
 func (l *leader) handleDelays(d *Delays, reply func(*Answer)) {
 	now, decision := l.w.Now(), new(Ruling)
 	answer := func() { reply(l.stampAnswer(Answer{Ruling: decision})) }
+	if d.Stream != nil {
+		l.q.Delayed(now).CheckStream(*d.Stream)
+		decision.WantsFloor = d.Reading && l.q.Delayed(now).WantsFloor(d.Stream.Now.Add(-delayed.FloorMargin))
+	}
 	switch {
 	case d.Reading, l.isOutdated(d.ReadAfter):
 		decision.Stamp = &delayed.Stamp{Boot: l.m.o.Boot, At: now}
 		answer()
 		return
+	case d.Stream != nil && !d.Floor.IsZero():
+		l.q.Delayed(now).RaiseFloor(*d.Stream, d.Floor)
 	case d.Published != nil:
 		decision.Claim = l.q.Publish(now, d.Published, l.notices.last.Seq)
 	case d.Suppressed != nil:
 		decision.Claim = l.q.IDs(now).ClaimOn(d.Suppressed.ID, d.Suppressed.First)
 	}
 	for i := range d.Due {
-		decision.Enter = append(decision.Enter, l.q.Enter(now, &d.Due[i]))
+		enters, revived := l.q.Enter(now, &d.Due[i])
+		if decision.Enter = append(decision.Enter, enters); revived {
+			decision.Revived = append(decision.Revived, d.Due[i].Handle)
+		}
 	}
 	for _, handle := range d.Moved {
 		l.q.Delayed(now).Moved(handle)

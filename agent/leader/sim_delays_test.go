@@ -3,6 +3,7 @@ package leader
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/fairlead/fairlead/agent/broker/names"
@@ -26,8 +27,9 @@ func mixed(w *faultProfile) {
 
 // simOriginal is a job in the stream of delayed ones.
 type simOriginal struct {
-	job queue.DelayedJob
-	of  *jobRecord
+	job     queue.DelayedJob
+	of      *jobRecord
+	revived bool // the server has forgotten its deletion
 }
 
 // headers is what a publisher has said about a job, and what it was answered.
@@ -91,7 +93,7 @@ func (a *simAgent) store(line string, h headers) {
 		h.handle = fmt.Sprintf("%s%04d", h.handle[:len(h.handle)-4], len(v.s.check.all)) // the same in every run
 		f := v.s.check.published(line, h)
 		job := delayed.Job{Handle: h.handle, Line: line, ID: h.name, Published: published}
-		f.original = &simOriginal{queue.DelayedJob{Job: job, Expires: timeOf(h.expires), Replaces: h.replaces}, f}
+		f.original = &simOriginal{job: queue.DelayedJob{Job: job, Expires: timeOf(h.expires), Replaces: h.replaces}, of: f}
 		v.delayed = append(v.delayed, f.original)
 		if v.s.p(0.3) {
 			v.s.at(h.due+v.s.between(0, 200*ms)-100*ms, func() { v.s.cancelDelayed(f) })
@@ -201,7 +203,12 @@ func (a *simAgent) copyIn(o *simOriginal) {
 // RemoveDelayed implements World.
 func (a *simAgent) RemoveDelayed(r delayed.Removal, done func(error)) {
 	call(a, func(v *simServer) (bool, error) {
-		v.delayed = slices.DeleteFunc(v.delayed, func(o *simOriginal) bool { return o.job.Handle == r.Handle })
+		v.delayed = slices.DeleteFunc(v.delayed, func(o *simOriginal) bool {
+			if o.job.Handle == r.Handle && v.s.w.revives && r.Why == journal.Cancelled && !o.revived {
+				v.s.at(v.s.now+v.s.between(ms, 2*simDedup), func() { o.revived, v.delayed = true, append(v.delayed, o) })
+			}
+			return o.job.Handle == r.Handle
+		})
 		return true, nil
 	}, func(_ bool, err error) { done(err) })
 }
@@ -287,10 +294,13 @@ func (c *check) checkEnd(f *jobRecord, why string) {
 
 // recordDecision is called for each entry of a delayed job in the journal.
 func (c *check) recordDecision(handle string, d *journal.Delayed) {
-	if d == nil || d.Why == "" {
+	if d == nil || d.Why == "" || strings.HasPrefix(handle, journal.GonePrefix) {
 		return
 	}
 	f := c.all[slices.IndexFunc(c.all, func(f *jobRecord) bool { return f.handle == handle })]
+	if f.original.revived && d.Why == journal.Superfluous {
+		return
+	}
 	if c.checkEnd(f, d.Why); f.outs > 0 {
 		c.fail("ended twice", "message %d has run, and is %s among the delayed ones", f.id, d.Why)
 	}

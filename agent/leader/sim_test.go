@@ -63,6 +63,7 @@ type faultProfile struct {
 	rates           bool    // for all, and for each tenant
 	unruly          bool    // see the function of that name
 	mixed           bool    // likewise
+	revives         bool    // the server forgets that it has deleted cancelled delayed jobs
 	sourced         bool    // likewise
 	scheduled       bool    // likewise
 	stepped         bool    // likewise
@@ -159,6 +160,7 @@ var weathers = []struct {
 	{"mixed", mixed},
 	{"mixed, crashes", func(w *faultProfile) { mixed(w); w.only, w.nack = "crash", 0.4 }},
 	{"mixed, restarts", func(w *faultProfile) { mixed(w); w.only = "server" }},
+	{"mixed, revivals", func(w *faultProfile) { mixed(w); w.only, w.revives = "crash", true }},
 	{"mixed, capped", func(w *faultProfile) { mixed(w); w.limit, w.nack, w.slow = 1, 0.4, 0.15 }},
 	{"locked", func(w *faultProfile) { w.locked, w.messages = true, 2 }},
 	{"locked, mixed", func(w *faultProfile) { mixed(w); w.locked, w.limit = true, 2 }},

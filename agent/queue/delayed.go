@@ -49,18 +49,33 @@ func (q *Queue) JudgeDelayed(now time.Time, job *DelayedJob) {
 }
 
 // Enter decides whether a delayed job that has become due should be copied into the queue. If the job has expired or
-// was replaced, Enter ends it and returns false.
+// was replaced, Enter ends it and returns false. If revived is true, the copy must be marked; see [Message.Revived].
 //
 // The job's publisher might have failed to notify the leader. So Enter also repeats what that notification does: it
 // lets the job replace older jobs with its id, and gives the tenant the plan that the job names.
-func (q *Queue) Enter(now time.Time, job *DelayedJob) bool {
-	q.JudgeDelayed(now, job)
+func (q *Queue) Enter(now time.Time, job *DelayedJob) (enters, revived bool) {
+	q.advance(now)
+	key := AddressOf(&q.def, job.Line).Key
+	switch revival := q.delayed.Revival(&job.Job); {
+	case revival == delayed.NotRevived:
+	case revival == delayed.HasEnded, q.def.DeadLetters.Enabled && q.Erased(key, job.StoredAt()):
+		job.Overwrite = q.accounts.get(key).Overwrite
+		q.delayed.End(&job.Job, journal.Superfluous)
+		return false, false
+	default:
+		revived = q.def.DeadLetters.Enabled
+	}
+	if !revived {
+		q.JudgeDelayed(now, job)
+	}
 	if q.hasExpired(job.Expires) {
 		q.ids.EndDelayed(&job.Job, journal.Expired)
 	}
 	if !q.delayed.Enter(&job.Job) {
-		return false
+		return false, false
 	}
-	q.RepeatPlan(now, AddressOf(&q.def, job.Line).Key, job.Plan, job.Published)
-	return true
+	if !revived {
+		q.RepeatPlan(now, key, job.Plan, job.Published)
+	}
+	return true, revived
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/internal/core/backlog"
 	"github.com/fairlead/fairlead/agent/internal/core/jobs"
 	"github.com/fairlead/fairlead/agent/journal"
@@ -188,6 +189,10 @@ func (q *Queue) DeadLetter(m *Message, why string) {
 	l := q.lineOf(m.Line)
 	q.uncountWaiting(l, m)
 	q.removedUpTo = max(q.removedUpTo, m.Seq)
-	q.decideOn(m, journal.Op{Kind: journal.Back, Seq: m.Seq, Line: m.Line, Final: why, Plain: m.ID == ""})
+	op := journal.Op{Kind: journal.Back, Seq: m.Seq, Line: m.Line, Final: why, Plain: m.ID == ""}
+	if why == api.DeadRevived {
+		op.Until, op.Why = q.now, "NATS brought this job back; it has probably run or ended" // short enough for the journal
+	}
+	q.decideOn(m, op)
 	q.refresh(shareOfLine(l))
 }

@@ -46,6 +46,9 @@ func (h idHost) Now() journal.Instant       { return h.wall() }
 func (h idHost) Decide(op journal.Op)       { h.decide(op) }
 func (h idHost) DedupWindow() time.Duration { return h.def.DedupWindow }
 
+// MaxGone lets both lists together take as much of the journal as long errors may.
+func (h idHost) MaxGone() int { return int(min(h.maxExtras()/(2*delayed.GoneBytes), delayed.MaxGone)) }
+
 // Pending reports whether job seq is waiting to start, either in the backlog or for another attempt. An
 // interrupted job counts as running.
 func (h idHost) Pending(seq uint64) bool {

@@ -113,7 +113,7 @@ func TestReplaceDelayed(t *testing.T) {
 	}
 	s.restart()
 	for _, job := range []*DelayedJob{first, third, second} {
-		if got := s.q.Enter(s.now, job); got != (job == third) {
+		if got := s.enter(job); got != (job == third) {
 			t.Errorf("job %s enters: %t", job.Handle, got)
 		}
 		s.copyIn(job)
@@ -152,13 +152,13 @@ func TestAVersionReplacesJobsOfAnyKind(t *testing.T) {
 				job := s.delayVersion(s.nextVersion("p0.a", 0))
 				s.q.IDs(s.now).Published(job.Replaces)
 				s.restart()
-				s.q.Enter(s.now, job)
+				s.enter(job)
 				want = s.copyIn(job)
 			} else {
 				want = s.version("p0.a", 0).Seq
 				s.restart()
 			}
-			if oldDelayed && s.q.Enter(s.now, old) {
+			if oldDelayed && s.enter(old) {
 				t.Errorf("the old job enters; the version is delayed: %t", newDelayed)
 			}
 			s.wantRuns("only the version", want)
@@ -179,11 +179,11 @@ func TestAHeaderReplacesOnlyJobsOfItsOwnTenantAndID(t *testing.T) {
 func TestOneCopyOfADelayedJobCounts(t *testing.T) {
 	s := newStream(t, fair(1))
 	job := s.delayVersion(nil)
-	s.q.Enter(s.now, job)
+	s.enter(job)
 	first := s.copyIn(job)
 	s.wantRuns("the first copy", first)
 	s.restart()
-	if s.q.Enter(s.now, job) || len(s.effects().Removals) != 1 {
+	if s.enter(job) || len(s.effects().Removals) != 1 {
 		t.Errorf("the next leader lets it enter again, or removes %v", s.effects().Removals)
 	}
 	s.copyIn(job)
@@ -194,8 +194,8 @@ func TestADelayedJobEndsUntilItsCopyIsAdmitted(t *testing.T) {
 	s := newStream(t, fair(1))
 	early, late := s.delayVersion(nil), s.delayVersion(nil)
 	late.ID = "2"
-	s.q.Enter(s.now, early)
-	s.q.Enter(s.now, late)
+	s.enter(early)
+	s.enter(late)
 	if !s.q.IDs(s.now).EndDelayed(&early.Job, journal.Cancelled) {
 		t.Error("a job that is only being copied cannot be cancelled")
 	}
@@ -216,11 +216,11 @@ func TestTheIDOfADelayedJobFollowsIt(t *testing.T) {
 	if s.q.Publish(s.now, first, 0).Taken {
 		t.Fatal("a new id is taken")
 	}
-	s.q.Enter(s.now, first)
+	s.enter(first)
 	m := s.messages[s.copyIn(first)-1]
 	s.restart()
 	second := s.delayVersion(nil) // JetStream has forgotten the id
-	if claim := s.q.Publish(s.now, second, 0); !claim.Taken || !claim.Entered || s.q.Enter(s.now, second) {
+	if claim := s.q.Publish(s.now, second, 0); !claim.Taken || !claim.Entered || s.enter(second) {
 		t.Errorf("while the first job waits: %+v", claim)
 	}
 	s.q.Cancel(m)
@@ -264,7 +264,7 @@ func TestAJobThatHasEnteredIsNotEndedByItsLateClaim(t *testing.T) {
 			s.q.Publish(s.now, s.delayVersion(nil), 0)
 			second := s.delayVersion(nil) // JetStream has forgotten the id
 			second.Due = true
-			if !s.q.Enter(s.now, second) {
+			if !s.enter(second) {
 				t.Fatal("it does not enter")
 			}
 			s.wantRuns("its copy", s.copyIn(second))
@@ -283,4 +283,9 @@ func (s *stream) forgetRecentDelays() {
 		s.now = s.now.Add(delayed.Memory)
 		s.q.Delayed(s.now).Upkeep(maxPerStep)
 	}
+}
+
+func (s *stream) enter(job *DelayedJob) bool {
+	enters, _ := s.q.Enter(s.now, job)
+	return enters
 }

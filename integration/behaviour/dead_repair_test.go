@@ -157,7 +157,7 @@ func TestABadFilterChangesNoDeadLetter(t *testing.T) {
 	harness.Parallel(t)
 	a := harness.StartAgent(t, harness.Settings{NATS: harness.StartNATS(t).URL, YAML: harness.RepairQueue})
 	rejectOne(a, "a", "", "down")
-	const known = "max_attempts, rejected, evicted"
+	const known = "max_attempts, rejected, evicted, revived"
 	refused := func(method, path, body, says string) {
 		t.Helper()
 		if e := a.AdminCall(method, "/v1/queues/q/dead"+path, body, new(any)); e == nil || e.Code != api.CodeBadRequest || !strings.Contains(e.Message, says) {

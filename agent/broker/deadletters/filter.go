@@ -22,6 +22,8 @@ type Filter struct {
 	Group        string
 	// FailedUntil excludes the jobs that have failed later, unless it is zero. Only [Letters.Page] applies it.
 	FailedUntil time.Time
+	// SkipRevived excludes the dead letters with the reason [api.DeadRevived].
+	SkipRevived bool
 }
 
 // FilterOf returns the [Filter] that holds the conditions of an API query.
@@ -33,6 +35,7 @@ func FilterOf(q api.DeadQuery) Filter {
 func (f Filter) Matches(d *api.DeadLetter) bool {
 	return (f.Key == nil || *f.Key == d.Key) &&
 		(f.Reason == "" || f.Reason == d.Reason) &&
+		(!f.SkipRevived || d.Reason != api.DeadRevived) &&
 		(f.ID == "" || f.ID == d.ID) &&
 		(f.Kind == "" || f.Kind == d.Kind) &&
 		!d.DiedAt.Before(f.Since) &&

@@ -221,7 +221,7 @@ func (l *Letters) Retry(ctx context.Context, q config.Queue, d *Letter, level *i
 		class = names.Class(*level)
 	}
 	// The job is no longer delayed. Its tenant may have another plan by now, which the queue knows.
-	h := headers.Copy(d.header, headerRecord, headers.Expires, headers.Delayed, headers.Published, headers.Plan, headers.Replace, headers.Steps)
+	h := headers.Copy(d.header, headerRecord, headers.Expires, headers.Delayed, headers.Published, headers.Plan, headers.Replace, headers.Steps, headers.Revived)
 	h[headers.MsgID] = []string{d.retryID()}
 	if r := d.replaceHeader(); r != nil {
 		h[headers.Replace] = r

@@ -204,7 +204,7 @@ func (m *mover) askLeader(ctx context.Context, batch []transfer, readAfter *dela
 	if len(due) == 0 {
 		return nil
 	}
-	decision, err := m.ruling(ctx, leader.Delays{Due: due, ReadAfter: readAfter})
+	decision, err := m.ruling(ctx, leader.Delays{Due: due, ReadAfter: readAfter, Stream: m.describeStream()})
 	if err != nil {
 		return err
 	}
@@ -214,6 +214,8 @@ func (m *mover) askLeader(ctx context.Context, batch []transfer, readAfter *dela
 	for i, t := range asked {
 		if !decision.Enter[i] {
 			t.original = nil
+		} else if slices.Contains(decision.Revived, t.Handle) {
+			t.copy.Header[headers.Revived] = []string{"1"}
 		}
 	}
 	return nil
@@ -245,7 +247,7 @@ func (m *mover) deleteOriginals(ctx context.Context, batch []transfer) {
 // copyOf builds the message that puts a delayed job into the named queue. It omits the header that sets the tenant's
 // plan, because that plan already took effect when the job was published.
 func (d *Delays) copyOf(name string, subj names.Delayed, stored nats.Header, data []byte, now time.Time) *nats.Msg {
-	h := headers.Copy(stored, headers.Plan)
+	h := headers.Copy(stored, headers.Plan, headers.Stored)
 	h[headers.MsgID], h[headers.Delayed] = []string{CopyID(subj.Handle)}, []string{subj.Handle}
 	if expires := headers.ParseExpiry(stored.Get(headers.Expires)); !expires.IsZero() {
 		headers.SetExpiry(h, expires, now, 0) // no dedup window: the job's stand-in reserves its id

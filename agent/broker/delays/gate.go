@@ -12,6 +12,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/fairlead/fairlead/agent/broker/headers"
 	"github.com/fairlead/fairlead/agent/broker/wire"
 	"github.com/fairlead/fairlead/agent/internal/core/storage"
 )
@@ -22,6 +23,8 @@ const (
 	contentionTimeout = 5 * time.Second
 	// contentionPause is the longest random pause after a conditional write has lost a race.
 	contentionPause = 10 * time.Millisecond
+	// maxStampedBytes is the most bytes of headers that JetStream stores with a message.
+	maxStampedBytes = 1<<16 - 1
 )
 
 // pendingWrite is a message that waits to be admitted to the delay stream.
@@ -46,8 +49,9 @@ type pendingWrite struct {
 type gate struct {
 	*Delays
 	queue, stream string
-	capacity      capacity // owned by run
-	reserve       reserve  // owned by run
+	capacity      capacity  // owned by run
+	reserve       reserve   // owned by run
+	serverNow     time.Time // the server's clock at the last measurement; owned by run
 
 	mu      sync.Mutex
 	waiting []pendingWrite
@@ -139,7 +143,7 @@ func (g *gate) measure() error {
 	if !info.Config.AllowSchedules { // an old server ignores the setting and the schedule header
 		return ErrUnsupported
 	}
-	g.reserve.pieces = info.State.Subjects
+	g.reserve.pieces, g.serverNow = info.State.Subjects, info.Now
 	g.capacity = capacity{
 		bytes:    quota{limit: info.Config.MaxBytes, used: int64(info.State.Bytes)},
 		messages: quota{limit: info.Config.MaxMessages, used: int64(info.State.Messages)},
@@ -157,6 +161,7 @@ func (g *gate) storeUnfenced(writes []pendingWrite) (n int) {
 	var stored sync.WaitGroup
 	var bytes int64
 	for _, w := range writes {
+		g.stamp(w.msg)
 		size := delayedSize(w.msg)
 		bytes += size
 		if !g.capacity.bytes.fitsUnfenced(bytes) || !g.capacity.messages.fitsUnfenced(int64(n+1)) || g.capacity.checkFits(size, time.Until(w.at)) != nil {
@@ -178,6 +183,7 @@ func (g *gate) storeUnfenced(writes []pendingWrite) (n int) {
 // storeFenced stores a message if it fits the delay stream, on the condition that nothing was stored since the usage
 // was measured. After a conflict it measures again and retries, for up to contentionTimeout.
 func (g *gate) storeFenced(w pendingWrite) (wire.PubAck, error) {
+	g.stamp(w.msg)
 	size := delayedSize(w.msg)
 	for began := time.Now(); time.Since(began) < contentionTimeout; {
 		if err := g.capacity.checkFits(size, time.Until(w.at)); err != nil {
@@ -203,4 +209,16 @@ func (g *gate) storeFenced(w pendingWrite) (wire.PubAck, error) {
 	}
 	g.Warn("too many publishers compete for the remaining space in a stream of delayed jobs: raise its limits", "stream", g.stream)
 	return wire.PubAck{}, wire.Explain(wire.ErrUnavailable, "stream %s is nearly full, and other publishers took the remaining space first", g.stream)
+}
+
+// stamp adds the server's time to a job, if there is room for that beside the header of a conditional write. The leader
+// needs it to tell a revived job from a new one whose due time has passed.
+func (g *gate) stamp(m *nats.Msg) {
+	if m.Header["Nats-Schedule"] == nil || g.serverNow.IsZero() {
+		return
+	}
+	m.Header[headers.Stored] = []string{strconv.FormatInt(g.serverNow.UnixMilli(), 10)}
+	if delayedSize(m) > min(g.Wire.MaxPayload(), maxStampedBytes+int64(len(m.Data))) {
+		delete(m.Header, headers.Stored)
+	}
 }

@@ -81,10 +81,11 @@ type mover struct {
 	backlog *backlog
 	streak  int // jobs tried since the backlog last ran out or the queue was full
 
-	hold     hold
-	upcoming map[string]upcoming // by class
-	sweep    *sweep              // the running search for overdue jobs, or nil
-	sweepAt  time.Time
+	hold      hold
+	upcoming  map[string]upcoming // by class
+	sweep     *sweep              // the running search for overdue jobs, or nil
+	sweepAt   time.Time
+	lastFloor time.Time // the result of the last search for the floor
 
 	byteLimit byteLimit
 	stalled   *stall

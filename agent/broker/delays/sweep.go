@@ -35,20 +35,22 @@ type sweep struct {
 
 	first map[address]names.Delayed // the earliest overdue job of each lane
 	found int
+	floor *floorSearch // nil if the leader has no use for it
 	next  time.Time
 	err   error
 }
 
 // startSweep starts a background search for the queue's overdue jobs. now is the current time by the server's clock.
-func (d *Delays) startSweep(ctx context.Context, queue string, now time.Time) *sweep {
+// floor may be nil.
+func (d *Delays) startSweep(ctx context.Context, queue string, now time.Time, floor *floorSearch) *sweep {
 	ctx, cancel := context.WithCancel(ctx)
-	s := &sweep{cancel: cancel, done: make(chan struct{}), first: map[address]names.Delayed{}}
+	s := &sweep{cancel: cancel, done: make(chan struct{}), first: map[address]names.Delayed{}, floor: floor}
 	go func() {
 		defer close(s.done)
 		defer cancel()
 		began := time.Now()
 		s.err = d.forEachListed(ctx, queue, names.ScheduledToken+".>", allPages, func(subj names.Delayed) {
-			if now.Sub(subj.At) < overdueAfter {
+			if floor.note(subj); now.Sub(subj.At) < overdueAfter {
 				return
 			}
 			s.found++
@@ -56,6 +58,9 @@ func (d *Delays) startSweep(ctx context.Context, queue string, now time.Time) *s
 				s.first[addressOf(subj)] = subj
 			}
 		})
+		if floor != nil && s.err == nil { // a job is stored as due before it stops being scheduled, so this order misses none
+			s.err = d.forEachListed(ctx, queue, names.DueToken+".>", allPages, floor.note)
+		}
 		s.next = nextSweep(began)
 	}()
 	return s
@@ -76,7 +81,7 @@ func (m *mover) updateSweep(ctx context.Context) error {
 		if time.Now().Before(m.sweepAt) || m.hold.active() { // during a hold, JetStream is still releasing jobs that look overdue
 			return nil
 		}
-		m.sweep = m.startSweep(ctx, m.queue, m.info.Now)
+		m.sweep = m.startSweep(ctx, m.queue, m.info.Now, m.newFloorSearch(ctx))
 		m.stale = !m.sweepAt.IsZero() // relist jobs that were too large, or missed between two pages
 		clear(m.oversized)
 		clear(m.unreadable)
@@ -91,6 +96,9 @@ func (m *mover) updateSweep(ctx context.Context) error {
 		return nil
 	}
 	m.sweep, m.sweepAt = nil, s.next
+	if s.err == nil && s.floor != nil {
+		m.reportFloor(ctx, s.floor)
+	}
 	if s.err != nil || s.found == 0 {
 		return s.err
 	}

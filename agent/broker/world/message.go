@@ -64,7 +64,7 @@ func (w *World) Parse(s *wire.Stored) *queue.Message {
 // agent that delivers the job does so.
 func applyFields(q *queue.Message, f *headers.Fields) {
 	q.ID, q.Kind, q.StandIn, q.Delayed = f.ID, f.Kind, f.StandIn, f.Delayed
-	q.Lock, q.LockLimit = f.Lock, f.LockLimit
+	q.Lock, q.LockLimit, q.Revived = f.Lock, f.LockLimit, f.Revived
 	q.Weight, q.Cost, q.Timeout, q.Plan = f.Weight, f.Cost, f.Timeout, f.Plan
 	q.Published, q.Expires, q.Replaces = f.PublishedAt, f.ExpiresAt, delays.ParseReplacement(f.Replacement)
 	if q.StandIn != "" { // a stand-in only reserves the id for a delayed job

@@ -14,6 +14,11 @@
 // The [Table] also tracks which delayed job holds each deduplication id. When JetStream restarts, it forgets the ids
 // of the jobs that have fallen due. Publishers of jobs without a delay also need to know the holder.
 //
+// After a kill, NATS can forget that it has deleted an original. So the journal keeps a floor: a time by which all due
+// jobs have left the stream. Each removed job above the floor has a small entry instead. A job that returns is deleted
+// if its entry has its end. Any other becomes a dead letter, because a wrong guess must not lose a job. See
+// [Table.Revival].
+//
 // # Guarantees
 //
 //   - Either a job ends while it is delayed, or exactly one copy of it is admitted.
@@ -30,4 +35,6 @@
 //     to [CopyStepTimeout]. If a copy that was sent in time takes another six minutes to be stored, only JetStream's
 //     deduplication can refuse it, and only if an earlier copy was stored. A mover must also call [Table.Enter]
 //     before it resends a copy, or the table does not expect a second one.
+//   - Above the floor, the table remembers only the latest [MaxGone] jobs that were removed early, and as many that were
+//     due. A due job that cannot enter its queue holds the floor back.
 package delayed

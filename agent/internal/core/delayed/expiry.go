@@ -93,6 +93,7 @@ func (t *Table) forget(handle string, d journal.Delayed) {
 	if d.Removed {
 		d.Holds = 0
 		t.remember(handle, d)
+		t.noteGone(handle, d.Why)
 		t.recentUntil = t.owner.Now()
 	}
 }

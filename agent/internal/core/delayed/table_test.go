@@ -17,7 +17,8 @@ const window = 2 * time.Minute
 // fixture is a table and its owner.
 type fixture struct {
 	*Table
-	now time.Time
+	now     time.Time
+	maxGone int // 0 in the tests that count the other entries
 }
 
 func newFixture() *fixture {
@@ -30,6 +31,7 @@ func (r *fixture) Decide(op journal.Op)       { r.state.Apply(&op) }
 func (r *fixture) Now() journal.Instant       { return journal.InstantOf(r.now) }
 func (r *fixture) Known() uint64              { return 0 }
 func (r *fixture) DedupWindow() time.Duration { return window }
+func (r *fixture) MaxGone() int               { return r.maxGone }
 
 func (r *fixture) job(id string, delay time.Duration) *Job {
 	return &Job{Handle: names.NewHandle(r.now.Add(delay)), Line: "p0.a", ID: id, Published: r.now, Due: delay == 0}

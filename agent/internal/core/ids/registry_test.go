@@ -36,6 +36,7 @@ func (f *fixture) Decide(op journal.Op)            { f.state.Apply(&op) }
 func (f *fixture) Now() journal.Instant            { return journal.InstantOf(f.now) }
 func (f *fixture) Known() uint64                   { return f.known }
 func (f *fixture) DedupWindow() time.Duration      { return window }
+func (f *fixture) MaxGone() int                    { return 0 }
 func (f *fixture) Pending(seq uint64) bool         { return seq != f.running && !f.state.Finished.Has(seq) }
 func (f *fixture) Replace(seq uint64, _, _ string) { f.end(&Job{Seq: seq}, journal.Replaced) }
 

@@ -80,6 +80,7 @@ func (r *retry) bySequence(ctx context.Context, seqs []uint64) {
 // It goes on with the jobs that had already failed at the first call, but were still waiting to become dead letters.
 func (r *retry) byFilter(ctx context.Context, request api.DeadRetry) error {
 	filter := deadletters.FilterOf(request.Query())
+	filter.SkipRevived = filter.Reason != api.DeadRevived
 	r.findBacklog(ctx, request)
 	last, err := r.lastPosition(ctx, request)
 	r.next, r.left = request.From, cmp.Or(request.Max, math.MaxInt)
