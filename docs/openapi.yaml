@@ -1877,7 +1877,7 @@ components:
         controls: {$ref: "#/components/schemas/QueueControls"}
         leader: {type: string, description: "the agent that decides for the queue, and knows these numbers"}
         stopped_by: {type: array, items: {$ref: "#/components/schemas/Store"}, description: the stores that are so full that some jobs do not start}
-        failed_waiting: {type: integer, description: "the failed jobs that stay in the queue until they can become dead letters"}
+        failed_waiting: {type: integer, format: int64, description: "the failed jobs that stay in the queue until they can become dead letters"}
         dead_dropped: {type: integer, format: int64, description: "the dead letters that the leader's agent has dropped since it started"}
         memory_needed_bytes: {type: integer, format: int64, description: "the memory limit that the agents should have; absent unless the leader is near its limit"}
         streams: {type: array, items: {$ref: "#/components/schemas/StreamUsage"}, description: "the queue's streams in NATS, except those that the agent could not read"}
