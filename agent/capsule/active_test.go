@@ -86,7 +86,7 @@ func TestANeighbourFollowsWithAHigherFence(t *testing.T) {
 			time.Sleep(activePatience + time.Microsecond)
 		},
 		"an error": func(r *rig, _ *rigWorker, first *broker.Message) {
-			r.Failed(first, queue.Reject)
+			r.Failed(first, queue.Reject, 0)
 			r.Released("single", 1, queue.Reject)
 		},
 	} {

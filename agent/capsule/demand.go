@@ -126,7 +126,7 @@ func (c *Capsule) Released(name string, _ int, how queue.Result) {
 				s.trial.noteEnd(how)
 				s.active.noteEnd(how, now)
 				if how == queue.Ack {
-					s.offeredUntil = time.Time{}
+					s.offeredUntil, s.failedInARow = time.Time{}, 0
 				}
 			}
 		}

@@ -65,8 +65,9 @@ func (c *Capsule) SetHasRival(queue string, has bool) {
 	c.updateSource(queue, func(s *source, _ time.Time) { s.slow.hasRival = has })
 }
 
-// Failed counts a failed attempt of the job m. The jobs that one crash loses count as one attempt.
-func (c *Capsule) Failed(m *broker.Message, how queue.Result) {
+// Failed counts a failed attempt of the job m. The jobs that one crash loses count as one attempt. wait is the time until
+// the job's retry, or [queue.Backoff].
+func (c *Capsule) Failed(m *broker.Message, how queue.Result, wait time.Duration) {
 	c.updateSource(m.Queue, func(s *source, now time.Time) {
 		s.active.failed = true
 		if s.slow.failures++; s.slow.failures == 1 {
@@ -80,7 +81,7 @@ func (c *Capsule) Failed(m *broker.Message, how queue.Result) {
 		c.streak.failures++
 		c.streak.last = now
 		c.reviewSlowdown(s, m)
-		c.offerLease(s, now)
+		c.offerLease(s, longestWait(s, m, how, wait), now)
 	})
 }
 

@@ -1,6 +1,8 @@
 package delivery
 
 import (
+	"time"
+
 	"slices"
 
 	"github.com/fairlead/fairlead/agent/api"
@@ -97,7 +99,7 @@ func (b *Book) sendAcks(acks []ack, send func([]*broker.Message, []queue.Settlem
 		if acks[0].settlement.acksFailure() { // such an ack is alone in its batch
 			countsAs, result = Nacked, queue.Nack
 			if owner, counts := acks[0].owner.(failureCounter); counts && answers[0] != api.StatusCancelled {
-				owner.Failed(messages[0], result)
+				owner.Failed(messages[0], result, max(time.Until(acks[0].retryAt), 0))
 			}
 		}
 		// Release the slots first. A pull that carried these acks continues once they are answered, and may need the

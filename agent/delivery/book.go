@@ -38,9 +38,10 @@ type Owner interface {
 	Released(queue string, n int, how queue.Result)
 }
 
-// failureCounter is an [Owner] that also learns which jobs have failed, just before their slots are released.
+// failureCounter is an [Owner] that also learns which jobs have failed, just before their slots are released. wait is
+// the time until the job's retry, or [queue.Backoff].
 type failureCounter interface {
-	Failed(m *broker.Message, how queue.Result)
+	Failed(m *broker.Message, how queue.Result, wait time.Duration)
 }
 
 // Book is the agent's delivery registry. It tracks each job from its delivery to an app until it is settled or

@@ -46,8 +46,9 @@ type entry struct {
 	deadline      instant
 	// mark is set for an adopted job whose worker has a session, and identifies that worker's process; see origin.
 	mark           string
-	unclaimed      bool // the job is adopted, and its worker has not extended it here yet
-	publishedRetry bool // its handler has published a framework's retry
+	unclaimed      bool      // the job is adopted, and its worker has not extended it here yet
+	publishedRetry bool      // its handler has published a framework's retry
+	retryAt        time.Time // when that retry is due; zero if it is not delayed
 	followUps      storage.FollowUps
 	signalledAt    time.Time // when the newest signal that the app has read was stored; zero if there is none
 

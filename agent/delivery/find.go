@@ -46,7 +46,9 @@ func (b *Book) CountPublish(token string, p *broker.Publication) {
 		return
 	}
 	isRetry := p.Headers[api.RetryHeader] != ""
-	e.publishedRetry = e.publishedRetry || isRetry
+	if isRetry {
+		e.publishedRetry, e.retryAt = true, p.At
+	}
 	// A job must be able to retry after its import was refused.
 	p.FromHandler = isRetry || e.followUps.Add(len(p.Data))
 	p.FanOut = e.followUps.Total()

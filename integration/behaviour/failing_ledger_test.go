@@ -35,10 +35,14 @@ type ledgerStart struct {
 var errSick = errors.New("the database is unreachable")
 
 func startLedgerFleet(t *testing.T, attempts int, capsules ...string) *ledgerFleet {
+	return startLedgerFleetWith(t, fmt.Sprintf("max_attempts: %d, backoff: [1ms]", attempts), capsules...)
+}
+
+func startLedgerFleetWith(t *testing.T, retry string, capsules ...string) *ledgerFleet {
 	server, f := harness.StartNATS(t), &ledgerFleet{ends: make([]error, len(capsules))}
 	for i, capsule := range capsules {
-		file := fmt.Sprintf("queues: [{name: q, single_active_consumer: true, retry: {max_attempts: %d, backoff: [1ms]}}, {name: other}]\n"+
-			"capsules: [{name: q, queues: [q, other], %s}]\n", attempts, capsule)
+		file := fmt.Sprintf("queues: [{name: q, single_active_consumer: true, retry: {%s}}, {name: other}]\n"+
+			"capsules: [{name: q, queues: [q, other], %s}]\n", retry, capsule)
 		p := &pod{Agent: harness.StartAgent(t, harness.Settings{ID: fmt.Sprint("pod", i), NATS: server.URL, YAML: file})}
 		f.pods = append(f.pods, p)
 		startWorker(t, p.Agent, 1, func(_ context.Context, m *client.Message) error { return f.handle(t, i, m) })
@@ -99,6 +103,25 @@ func TestAFailingPodLeavesTheLedgerToAnother(t *testing.T) {
 			harness.Equal(t, "failing peers", f.pods[1].countPeers(func(p api.Peer) bool { return p.Failing }), 0)
 			pods, _ = f.run(2, time.Second)
 			harness.Equal(t, "the pods of later jobs", pods, "11")
+		})
+	}
+}
+
+func TestAStandbyGetsARetryThatWaitsLong(t *testing.T) {
+	for name, c := range map[string]struct {
+		backoff string
+		end     error
+		time    time.Duration
+	}{
+		"a backoff beyond the offer":    {"[1s, 2m]", errSick, 3 * time.Minute},
+		"failures that are far apart":   {"[6m, 1s]", errSick, 8 * time.Minute},
+		"a delay that the worker names": {"[1s]", client.RetryAfter(2*time.Minute, errSick), 5 * time.Minute},
+	} {
+		harness.RunVirtually(t, name, func(t *testing.T) {
+			f := startLedgerFleetWith(t, "max_attempts: 3, backoff: "+c.backoff, "consumer_priority: 1", "")
+			f.endWith(0, c.end)
+			pods, _ := f.run(1, c.time)
+			harness.Equal(t, "the pods of the attempts", pods, "001")
 		})
 	}
 }
