@@ -195,10 +195,6 @@ func (o *oracle) checkRetries() {
 		// When two retries run concurrently, one can mistake the other's job for a newer version. It is then correctly
 		// refused, but with the wrong error code.
 		raced := dead.publish.replace && slices.ContainsFunc(copies, func(j *job) bool { return j.origin.effect().overlaps(r.span) })
-		// A retry keeps its job's header for replace. Other dead letters with that id then take it for a newer version.
-		renewed := slices.ContainsFunc(o.othersWithSameID(dead), func(j *job) bool {
-			return j.parent != nil && j.publish != dead.publish && j.publish.replace && j.origin.from <= r.to && !j.before(dead)
-		})
 		held := dead.wantsUnique() && slices.ContainsFunc(o.othersWithSameID(dead), func(j *job) bool {
 			// The retry must recognize a job that another retry of the same dead letter created.
 			own := j.parent == dead && o.unfinished(j, r.to)
@@ -211,7 +207,7 @@ func (o *oracle) checkRetries() {
 			o.report(promiseRetry, r.to, dead, "was retried after %v had replaced it", next)
 		case r.outcome == confirmed && slices.ContainsFunc(copies, func(j *job) bool { return j.seq != 0 && j.seq != r.seq }):
 			o.report(promiseRetry, r.to, dead, "was retried twice")
-		case r.code == api.CodeReplaced && len(o.replacers(first, r.to)) == 0 && !raced && !renewed && !held:
+		case r.code == api.CodeReplaced && len(o.replacers(first, r.to)) == 0 && !raced && !held:
 			o.report(promiseRetry, r.to, dead, "was refused as replaced, but has no newer version")
 		case r.code == api.CodeNotFound && seenDead && len(copies) == 0 && o.isSingleTry(r.call) && !o.mayErase(dead, r.to):
 			o.report(promiseRetry, r.to, dead, "was dead, but a retry did not find it")

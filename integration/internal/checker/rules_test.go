@@ -305,16 +305,15 @@ var ruleCases = []struct {
 		s.overlapNextCall(legal)
 		s.retry(p)
 	}},
-	{"a dead letter is refused for an older version that was not retried", promiseRetry, func(s *historyBuilder, legal bool) {
+	{"a dead letter is refused for the retry of an older version", promiseRetry, func(s *historyBuilder, legal bool) {
 		older := s.publish(message{id: "x", replace: true})
 		s.finish(older, api.Reject)
 		later := s.publish(message{id: "x", dedup: api.DedupNone})
 		s.finish(later, api.Reject)
-		if legal {
-			s.retry(older)
+		s.retry(older)
+		if r := s.retry(later); !legal {
+			r.outcome, r.code, r.seq = refused, api.CodeReplaced, 0
 		}
-		r := s.retry(later)
-		r.outcome, r.code, r.seq = refused, api.CodeReplaced, 0
 	}},
 	{"a delay is cut short", promiseNotEarly, func(s *historyBuilder, legal bool) {
 		p := s.publish(message{delay: time.Second})

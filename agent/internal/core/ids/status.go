@@ -41,7 +41,7 @@ type Standing struct {
 func (r *Registry) StandingOf(h Holder) Standing {
 	state := r.state
 	newest := state.Newest[h.ID]
-	s := Standing{Turn: newest.Turn, Superseded: publishedAfter(&newest, h.Seq) || state.Stale[h.Seq] || state.IDs.Superseded.Has(h.Seq)}
+	s := Standing{Turn: newest.Turn, Superseded: h.Seq < supersededBelow(&newest) || state.Stale[h.Seq] || state.IDs.Superseded.Has(h.Seq)}
 	switch last := max(h.Seq, newest.Seq); {
 	// Check for an erasure first, because the answer must not change when the id later gets new versions.
 	case r.isErased(h.ID, h.Seq):
@@ -61,21 +61,23 @@ func (r *Registry) StandingOf(h Holder) Standing {
 	return s
 }
 
-// publishedAfter reports whether stream sequences prove that a job with the replace option (version) was published
-// after the message seq.
+// supersededBelow returns the sequence below which all messages were published before a job with the replace option
+// (version).
 //
 // If that job was delayed, it got its sequence only when it became due, so the sequence does not show when it was
 // published. For such a job, the leader searches for the older messages and marks them in the journal. Once that search
-// is complete, publishedAfter returns false, and the caller must rely on the marks.
-func publishedAfter(version *journal.Newest, seq uint64) bool {
+// is complete, supersededBelow returns 0, and the caller must rely on the marks.
+func supersededBelow(version *journal.Newest) uint64 {
 	switch {
+	case version.RetriedFrom > 0:
+		return version.RetriedFrom
 	// A leader that did not record the publish time did not sweep either.
 	case version.Handle == "", version.Published == 0:
-		return version.Seq > seq
+		return version.Seq
 	case version.Sweep != nil:
-		return cmp.Or(version.Sweep.Below, version.Seq) > seq
+		return cmp.Or(version.Sweep.Below, version.Seq)
 	}
-	return false
+	return 0
 }
 
 // accountOf returns the account of a tenant, which records the tenant's latest erasure. The argument is a deduplication

@@ -22,7 +22,7 @@ func TestWhichMessagesAVersionFollows(t *testing.T) {
 		"due, from a leader that never swept": {journal.Newest{Seq: 9, Handle: "h"}, 9},
 	} {
 		for seq := uint64(1); seq <= 10; seq++ {
-			if got := publishedAfter(&c.version, seq); got != (seq < c.below) {
+			if got := (seq < supersededBelow(&c.version)); got != (seq < c.below) {
 				t.Errorf("%s: follows(%d) is %v", name, seq, got)
 			}
 		}

@@ -122,6 +122,9 @@ func (r *Registry) applyVersion(job *Job, below uint64) {
 	} else if had.Sweep != nil {
 		m.Sweep, m.Published = had.Sweep, had.Published
 	}
+	if job.Retried {
+		m.RetriedFrom = cmp.Or(had.RetriedFrom, supersededBelow(&had)+1) // the original must not be retried again
+	}
 	old := jobOf(&had, job.ID)
 	switch {
 	case !r.isPending(&had):
