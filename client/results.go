@@ -18,6 +18,8 @@ const (
 	// maxSettleBytesInFlight limits the bytes of outputs and error messages in all settle requests in flight. Without
 	// it, a slow agent would get all results again before it has responded.
 	maxSettleBytesInFlight = 2 * maxSettleBytes
+	// maxSettleRequests limits the settle requests in flight. Each takes a connection, and lasts through a failover.
+	maxSettleRequests = 2
 )
 
 // finishJob frees the slot of a job whose handler has returned, and queues the job's result for the agent. It drops the
@@ -100,6 +102,10 @@ func settlementsOf(jobs []*job) []api.Settlement {
 	return all
 }
 
+func (w *worker) maySendResults() bool {
+	return len(w.pending) > 0 && w.settleBytes < maxSettleBytesInFlight && w.settleRequests < maxSettleRequests
+}
+
 // sendResults sends the next batch of pending results to the agent in a settle request. It does not wait for the
 // response.
 func (w *worker) sendResults(ctx context.Context) {
@@ -108,10 +114,12 @@ func (w *worker) sendResults(ctx context.Context) {
 		size += j.textSize()
 	}
 	w.settleBytes += size
+	w.settleRequests++
 	w.request(func() func() {
 		answers, err := w.client.Settle(ctx, settlementsOf(jobs))
 		return func() {
 			w.settleBytes -= size
+			w.settleRequests--
 			if err == nil {
 				w.handleSettleResults(jobs, answers)
 			} else if w.resend(jobs, err) {

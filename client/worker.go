@@ -103,6 +103,7 @@ type worker struct {
 	pending          []*job    // jobs whose results are waiting to be sent
 	pendingSince     time.Time
 	settleBytes      int // bytes of outputs and error messages in the settle requests in flight
+	settleRequests   int // in flight
 	pullsInFlight    int // includes those whose responses wait in sequence
 	sequence         pullSequence
 	requested        int       // the number of jobs that the pulls in flight have requested
@@ -235,7 +236,7 @@ func (w *worker) step(pulls, ctx context.Context, now time.Time) time.Duration {
 		// The large pulls of a large worker are open together even without a backlog, so they are not numbered.
 		w.pull(pulls, min(free, w.maxPerPull), !w.untilEmpty && (w.pullsInFlight == 0 || !another))
 	}
-	for len(w.pending) > 0 && w.settleBytes < maxSettleBytesInFlight && (w.stopping && w.running == 0 || due(w.pendingSince.Add(linger))) {
+	for w.maySendResults() && (w.stopping && w.running == 0 || due(w.pendingSince.Add(linger))) {
 		w.sendResults(ctx)
 	}
 	if len(w.held) > 0 && due(w.extendAt) {

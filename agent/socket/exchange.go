@@ -52,6 +52,9 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	answer, err := x.dispatch()
 	switch {
 	case err != nil:
+		if x.isUnplaced() {
+			w.Header()["Connection"] = []string{"close"}
+		}
 		x.writeError(err)
 	case answer != nil:
 		x.writeJSON(http.StatusOK, answer)

@@ -32,6 +32,8 @@ type Options struct {
 	EndedContent func(ctx context.Context, def *config.Queue, job *api.Job) (c *api.Content, why string, err error)
 	// Rerun publishes one copy of a done job. If it is nil, that call is refused.
 	Rerun func(ctx context.Context, queue string, r api.RerunRequest) (*api.Rerun, error)
+	// NoteDeliveries is called before any byte of these jobs is written to an app. It may be nil.
+	NoteDeliveries func([]delivery.Delivery)
 	// Schedules performs the API calls that manage schedules.
 	Schedules Schedules
 	// RunSchedule publishes one job of a tenant's schedule now. If it is nil, that call is refused.
@@ -84,6 +86,8 @@ type limits struct {
 	connections      int   // open connections; each serves one request at a time
 	readers          int   // additional connections whose last request looked up jobs
 	overflowRequests int   // concurrent job lookups beyond the limit of readers
+	spare            int   // additional connections of busy workers; see admitSpare
+	spareOverflow    int   // concurrent further pulls beyond those
 	subscribers      int   // additional connections, each subscribed to a topic
 	waits            int   // pending waits in all jobs/wait requests
 	unreadBytes      int64 // results that jobs/wait requests have yet to write
@@ -106,6 +110,8 @@ var defaultLimits = limits{
 	connections:      1024,
 	readers:          1024,
 	overflowRequests: 512,
+	spare:            1024,
+	spareOverflow:    4096,
 	subscribers:      1024,
 	waits:            12_000,
 	unreadBytes:      8 << 20,

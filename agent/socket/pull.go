@@ -30,10 +30,11 @@ const (
 
 // pullParams holds the parsed parameters of a pull request.
 type pullParams struct {
-	capsule string
-	request capsule.Request
-	lease   time.Duration
-	session *delivery.Session
+	capsule   string
+	request   capsule.Request
+	lease     time.Duration
+	session   *delivery.Session
+	overflows bool // it is a further pull that has found no spare connection
 	// awaitSettlements waits for the settlements that were sent with the pull, and returns those that failed.
 	awaitSettlements func() []api.SettleResult
 }
@@ -105,6 +106,11 @@ func (x *exchange) handlePull() (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	done, err := x.placePull(t)
+	if err != nil {
+		return nil, err
+	}
+	defer done()
 	list, err := x.readSettlements()
 	if err != nil {
 		return nil, err
@@ -194,7 +200,7 @@ func (x *exchange) fetch(t *pullParams) ([]*broker.Message, delivery.Owner, erro
 	if c, ok := owner.(interface{ Limited() bool }); ok && c.Limited() {
 		x.w.Header()[api.HeaderLimited] = []string{"concurrency"}
 	}
-	if c, ok := owner.(interface{ InvitesOverlap() bool }); ok && t.request.Number > 0 && c.InvitesOverlap() {
+	if c, ok := owner.(interface{ InvitesOverlap() bool }); ok && t.request.Number > 0 && !t.overflows && c.InvitesOverlap() {
 		x.w.Header()[api.HeaderOverlap] = []string{"backlog"}
 	}
 	switch {

@@ -40,6 +40,7 @@ func (s *Server) moveToReaders(c *conn) bool {
 	defer s.mu.Unlock()
 	if c.isReader = len(s.readers) < s.limits.readers; c.isReader {
 		delete(s.conns, c)
+		delete(s.spare, c)
 		s.readers[c] = struct{}{}
 	}
 	return c.isReader

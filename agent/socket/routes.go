@@ -16,9 +16,19 @@ type route struct {
 	params    []string // the query parameters that it accepts
 	hasBody   bool     // it accepts a request body
 	readsJobs bool     // it looks up jobs, and may wait for them
+	use       connectionUse
 	// serve returns the value to send with status 200, or nil if it has written the response itself.
 	serve func(*exchange) (any, error)
 }
+
+// connectionUse says against which limit a request's connection counts.
+type connectionUse uint8
+
+const (
+	ordinaryUse connectionUse = iota
+	settling                  // see exchange.placeSettlement
+	pulling                   // the handler decides; see exchange.placePull
+)
 
 var (
 	onApp   = []Face{App}
@@ -31,14 +41,14 @@ var routes = []route{
 	{method: "POST", path: "/v1/queues/{}/messages", faces: onApp, hasBody: true, serve: (*exchange).handlePublish},
 	{method: "POST", path: "/v1/queues/{}/batch", faces: onApp, hasBody: true, serve: (*exchange).handleBatch},
 	{method: "POST", path: "/v1/events/{}", faces: onApp, hasBody: true, serve: (*exchange).handleEmit},
-	{method: "POST", path: "/v1/capsules/{}/pull", faces: onApp, params: []string{"max", "wait", "lease", "session"}, hasBody: true, serve: (*exchange).handlePull},
+	{method: "POST", path: "/v1/capsules/{}/pull", faces: onApp, params: []string{"max", "wait", "lease", "session"}, hasBody: true, use: pulling, serve: (*exchange).handlePull},
 	{method: "POST", path: "/v1/capsules/{}/next", faces: onApp, params: []string{"wait", "lease", "session"}, serve: (*exchange).handleNext},
-	{method: "POST", path: "/v1/settle", faces: onApp, hasBody: true, serve: (*exchange).handleSettle},
-	{method: "POST", path: "/v1/messages/{}/ack", faces: onApp, params: []string{"cost", "cause", "output", "reason"}, serve: settleHandler(api.Ack)},
-	{method: "POST", path: "/v1/messages/{}/nack", faces: onApp, params: []string{"delay", "reason", "cost", "cause"}, serve: settleHandler(api.Nack)},
-	{method: "POST", path: "/v1/messages/{}/reject", faces: onApp, params: []string{"reason", "cost", "cause"}, serve: settleHandler(api.Reject)},
-	{method: "POST", path: "/v1/messages/{}/snooze", faces: onApp, params: []string{"delay", "scope", "reason", "cost", "cause", "pause", "no_work", "progress"}, serve: settleHandler(api.Snooze)},
-	{method: "POST", path: "/v1/messages/{}/extend", faces: onApp, params: []string{"lease", "progress"}, serve: settleHandler(api.Extend)},
+	{method: "POST", path: "/v1/settle", faces: onApp, hasBody: true, use: settling, serve: (*exchange).handleSettle},
+	{method: "POST", path: "/v1/messages/{}/ack", faces: onApp, params: []string{"cost", "cause", "output", "reason"}, use: settling, serve: settleHandler(api.Ack)},
+	{method: "POST", path: "/v1/messages/{}/nack", faces: onApp, params: []string{"delay", "reason", "cost", "cause"}, use: settling, serve: settleHandler(api.Nack)},
+	{method: "POST", path: "/v1/messages/{}/reject", faces: onApp, params: []string{"reason", "cost", "cause"}, use: settling, serve: settleHandler(api.Reject)},
+	{method: "POST", path: "/v1/messages/{}/snooze", faces: onApp, params: []string{"delay", "scope", "reason", "cost", "cause", "pause", "no_work", "progress"}, use: settling, serve: settleHandler(api.Snooze)},
+	{method: "POST", path: "/v1/messages/{}/extend", faces: onApp, params: []string{"lease", "progress"}, use: settling, serve: settleHandler(api.Extend)},
 	{method: "GET", path: "/v1/messages/{}/steps", faces: onApp, serve: stepHandler((*exchange).handleListSteps)},
 	{method: "PUT", path: "/v1/messages/{}/steps/{}", faces: onApp, params: []string{"cost"}, hasBody: true, serve: stepHandler((*exchange).handlePutStep)},
 	{method: "POST", path: "/v1/messages/{}/steps/{}/charge", faces: onApp, params: []string{"cost"}, serve: stepHandler((*exchange).handleChargeStep)},
@@ -118,6 +128,13 @@ func (x *exchange) dispatch() (any, error) {
 	}
 	if !route.readsJobs {
 		x.leaveReaders()
+	}
+	if route.use == settling {
+		x.placeSettlement()
+	} else if route.use == ordinaryUse {
+		if err := x.place(); err != nil {
+			return nil, err
+		}
 	}
 	if x.Create != nil && (slices.Contains(queueCreatingPaths, route.path) || route.method == "PUT" && route.path == "/v1/queues/{}/schedules/{}") {
 		if err := x.createQueuesInPath(strings.HasPrefix(route.path, "/v1/capsules/")); err != nil {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/broker/logthrottle"
+	"github.com/fairlead/fairlead/agent/delivery"
 )
 
 // Server serves the API on one socket. It is safe for concurrent use.
@@ -38,10 +39,14 @@ type Server struct {
 	stop       sync.Once
 	stopErr    error
 
-	mu      sync.Mutex
-	conns   map[*conn]struct{} // the connections being served, except readers and subscribers
-	readers map[*conn]struct{}
-	refused int // refused connections that are open to receive their error
+	mu            sync.Mutex
+	conns         map[*conn]struct{} // the connections being served, except readers, spare ones and subscribers
+	readers       map[*conn]struct{}
+	spare         map[*conn]struct{}
+	unused        int                       // connections in conns that have sent no request yet
+	unplaced      int                       // open connections that were refused, or whose first request has yet to show whether they will be
+	overflowing   int                       // further pulls that are served beyond limits.spare
+	numberedPulls map[*delivery.Session]int // the open ones of each session
 }
 
 // New returns a server on l, which it closes in Stop.
@@ -50,7 +55,7 @@ func New(l *Listener, o Options) *Server {
 		o.limits = &defaultLimits
 	}
 	s := &Server{Options: o, listener: l, bodies: semaphore.NewWeighted(o.limits.allBodyBytes), conns: make(map[*conn]struct{})}
-	s.readers = make(map[*conn]struct{})
+	s.readers, s.spare, s.numberedPulls = map[*conn]struct{}{}, map[*conn]struct{}{}, map[*delivery.Session]int{}
 	s.expanded, s.pages = newBudget(o.limits.bodyBytes), newBudget(o.limits.pageBytes)
 	s.waitLines, s.longPolls = newWaitShares(o.limits.waits), newWaitShares(o.limits.readers)
 	s.overflowSlots, s.waits = semaphore.NewWeighted(int64(o.limits.overflowRequests)), semaphore.NewWeighted(int64(o.limits.waits))
@@ -93,7 +98,7 @@ func (s *Server) Stop(ctx context.Context) error {
 		s.stopErr = s.listener.Close()
 		s.beginStop()
 		// Close idle connections here, because net/http waits for seconds on those that have not sent a request yet.
-		for s.closeIdle(s.conns, 0) || s.closeIdle(s.readers, 0) {
+		for s.closeIdle(s.conns, 0) || s.closeIdle(s.readers, 0) || s.closeIdle(s.spare, 0) {
 		}
 		if err := s.http.Shutdown(ctx); err != nil {
 			s.cancelWork()

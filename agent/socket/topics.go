@@ -137,6 +137,7 @@ func (x *exchange) admitSubscriber() error {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	delete(x.conns, x.conn())
+	delete(x.spare, x.conn())
 	return nil
 }
 
