@@ -45,7 +45,7 @@ func (a *Agent) listen() (err error) {
 	o.Allow = socket.AllowList{UIDs: l.AllowUIDs, GIDs: l.AllowGIDs}
 	o.Publishers = socket.AllowList{UIDs: l.PublishUIDs, GIDs: l.PublishGIDs}
 	o.KindPauses, o.KindPurger, o.Waker = a.admin, a.admin, a.admin
-	o.Pipelines = a.steps
+	o.Pipelines, o.NoteDeliveries = a.steps, a.node.NoteDeliveries
 	o.EndedContent, o.Rerun = a.admin.EndedContent, a.admin.Rerun
 	o.Definitions = a.reporter.Definitions
 	o.RunSchedule, o.SchedulePauses = a.scheduler.PublishNow, a.scheduler

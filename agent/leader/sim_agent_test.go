@@ -29,6 +29,7 @@ type simAgent struct {
 	name     int
 	boot     string
 	member   *Member
+	noted    []queue.Holding // what it has delivered
 	serving  Server
 	cut      [2][2]time.Duration
 	island   time.Duration
@@ -183,7 +184,11 @@ func (a *simAgent) crash(again time.Duration) {
 			h.over = true
 		}
 	}
-	s.at(s.now+again, func() { s.start(a.name) })
+	s.at(s.now+again, func() {
+		if s.start(a.name); s.w.records {
+			s.agents[a.name].member.Do(Do{Delivered: &queue.Delivered{Boot: a.boot, Jobs: a.noted}}, func(*Answer) {})
+		}
+	})
 }
 
 // close ends an agent cleanly, when its app has finished what it has, but not long after. It leaves the rest for adoption.
@@ -272,6 +277,7 @@ func (a *simAgent) deliver(m queue.Taken, take uint64, sent time.Duration, fence
 	}
 	h.ends = s.now + d
 	a.held[m.Seq], a.free = h, s.now
+	a.noted = append(a.noted, queue.Holding{Seq: m.Seq, Take: take})
 	s.check.deliver(h, &m, sent)
 	if h.of.poison {
 		a.after(s.between(1*ms, 30*ms), func() {

@@ -41,6 +41,7 @@ type faultProfile struct {
 	unsure          float64 // answers to records that are lost
 	busy            float64 // records that are refused for a moment
 	nack, slow      float64 // handlers that fail, that take seconds
+	records         bool    // the next agent reports what a crashed one has delivered
 	orphans         float64 // apps that live on when their agent crashes
 	deadLettersFull float64 // dead letters that cannot be stored yet
 	stale           bool    // replicas are behind
@@ -138,6 +139,7 @@ var weathers = []struct {
 	{"unsure", func(w *faultProfile) { calm(w); w.simTiming, w.unsure, w.busy, w.calm = fast, 0.02, 0.02, false }},
 	{"deadLettersFull", func(w *faultProfile) { calm(w); w.simTiming, w.deadLettersFull, w.nack, w.calm = fast, 0.9, 0.3, false }},
 	{"crashes", func(w *faultProfile) { w.only, w.nack = "crash", 0.5 }},
+	{"orphans, with records", func(w *faultProfile) { w.only, w.orphans, w.slow, w.records = "crash", 0.7, 0.3, true }},
 	{"orphans", func(w *faultProfile) { w.only, w.orphans, w.slow = "crash", 1, 0.3 }},
 	{"pauses", func(w *faultProfile) { w.only = "pause" }},
 	{"sole", func(w *faultProfile) { w.only, w.sole, w.slow = "pause", true, 0.3 }},

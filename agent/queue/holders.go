@@ -93,7 +93,7 @@ func (q *Queue) reclaim(b *Beat) {
 			r.Token() != r.Delivery: // an app has the job, but the repeated request to adopt it came too late
 			q.endDelivery(&r, Settlement{Seq: seq, Result: TimedOut})
 		default:
-			q.endDelivery(&r, Settlement{Seq: seq, Result: Unused, Reason: "it did not arrive"})
+			q.endDelivery(&r, Settlement{Seq: seq, Result: Unused, Reason: notArrived})
 		}
 	}
 }

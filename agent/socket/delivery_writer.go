@@ -13,6 +13,7 @@ type deliveryWriter struct {
 	*exchange
 	contentType string
 	ds          []delivery.Delivery
+	noted       int                 // how many of ds Options.NoteDeliveries has had
 	fenced      []delivery.Delivery // the deliveries in the next chunk that depend on a consumer lease
 }
 
@@ -55,6 +56,10 @@ func (a *deliveryWriter) write(chunk []byte, end int) {
 	written := a.closeOnLeaseExpiry(a.fenced)
 	err := a.r.Context().Err()
 	if err == nil {
+		if a.NoteDeliveries != nil { // as late as possible, because a kill after this costs the jobs an attempt
+			a.NoteDeliveries(a.ds[a.noted:end])
+		}
+		a.noted = end
 		_, err = a.w.Write(chunk)
 	}
 	if err == nil && last {
