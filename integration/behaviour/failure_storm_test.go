@@ -29,7 +29,7 @@ func (q *sharedQueue) failUntilRefused(size int, key func(int) string) (names []
 			time.Sleep(2 * time.Second)
 			continue
 		}
-		if names = append(names, name); len(names) > 2000 {
+		if names = append(names, name); len(names) > 500 {
 			q.Fatalf("the queue is never full, and %d dead letters were dropped", q.agent().Queue("q").DeadDropped)
 		}
 		q.agent().RunNext(api.Settlement{Result: api.Reject})
