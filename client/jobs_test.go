@@ -180,3 +180,16 @@ func TestAnIDWithoutAKeyCancelsOnlyTheJobWithoutATenant(t *testing.T) {
 		t.Errorf("an operator cancelled %+v, %v; want the jobs of both tenants", got, err)
 	}
 }
+
+func TestOnlyLookupsTakeAnyTenant(t *testing.T) {
+	agent := clienttest.New(t)
+	c, ctx, ref := client.New(agent.Socket), t.Context(), client.JobRef{ID: "may", AnyTenant: true}
+	defer c.Close()
+	_, cancelErr := c.CancelJob(ctx, "default", ref)
+	_, rerunErr := c.Rerun(ctx, "default", ref)
+	_, signalErr := c.Signal(ctx, "default", ref, "go", true)
+	_, bothErr := c.Job(ctx, "default", client.JobRef{ID: "may", Key: new("acme"), AnyTenant: true})
+	if cancelErr == nil || rerunErr == nil || signalErr == nil || bothErr == nil || agent.Requests() != 0 {
+		t.Errorf("want four errors and no request: %v, %v, %v, %v, %d", cancelErr, rerunErr, signalErr, bothErr, agent.Requests())
+	}
+}

@@ -20,22 +20,27 @@ import (
 // A value that does not fit T rejects the job, because a retry would get the same value. During the queue's
 // unknown_kind_grace, the agent puts that job off instead.
 //
+// Parallel waits and sleeps return in the order of their outcomes, so a race between them has the same winner in every run.
+//
 // For a Message that was created outside Work, as in a test, the wait times out at once.
 func WaitFor[T any](ctx context.Context, m *Message, name string, timeout time.Duration) (value T, ok bool, err error) {
-	run := stepRunOf(m)
-	if err := run.begin(ctx, stepName{name: name, signal: true}); err != nil {
+	run, own := stepRunOf(m), newTurn(stepName{name: name, signal: true})
+	if err := run.begin(ctx, own.id); err != nil {
 		return value, false, err
 	}
-	defer run.end()
+	defer run.end(own.id)
 	for run.isUnderWork() {
 		wait, err := run.stateOfWait(name, timeout)
 		if err != nil {
 			return value, false, run.abort(stepError(name, err))
 		}
 		if wait.TimedOut {
-			break
+			return value, false, run.awaitTurn(ctx, own)
 		}
 		if wait.Value != nil {
+			if err := run.awaitTurn(ctx, own); err != nil {
+				return value, false, err
+			}
 			if err := json.Unmarshal(wait.Value, &value); err != nil {
 				return value, false, run.abort(rejectInvalid(fmt.Errorf(
 					"client: the value of the signal %q does not fit the type %T: %w; a stored signal cannot be replaced", name, value, withFieldName[T](wait.Value, err))))

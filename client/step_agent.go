@@ -25,8 +25,8 @@ type stepAgent struct {
 
 func (a *stepAgent) path(rest string) string { return "/v1/messages/" + url.PathEscape(a.token) + rest }
 
-// read returns the values of the job's stored steps and decided waits. It returns an error unless it has the whole list.
-func (a *stepAgent) read() (map[stepName]json.RawMessage, error) {
+// read returns the job's stored steps and decided waits, the oldest first. It returns an error unless it has the whole list.
+func (a *stepAgent) read() ([]api.Step, error) {
 	res, body, err := a.send(request{method: http.MethodGet, path: a.path("/steps"), header: http.Header{api.HeaderSignals: {"true"}}})
 	if err != nil {
 		return nil, err
@@ -34,13 +34,13 @@ func (a *stepAgent) read() (map[stepName]json.RawMessage, error) {
 	if res.StatusCode != http.StatusOK || res.ContentLength < 0 && len(res.TransferEncoding) == 0 {
 		return nil, fmt.Errorf("the list of steps may be incomplete: the response has the status %d and the length %d", res.StatusCode, res.ContentLength)
 	}
-	steps := map[stepName]json.RawMessage{}
+	var steps []api.Step
 	for line := range bytes.Lines(body) {
 		var step api.Step
 		if err := json.Unmarshal(line, &step); err != nil || step.Value == nil {
 			return nil, fmt.Errorf("the list of steps has an invalid line: %.100q", line)
 		}
-		steps[stepName{name: step.Name, signal: step.Signal}] = step.Value
+		steps = append(steps, step)
 	}
 	return steps, nil
 }

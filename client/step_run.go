@@ -26,11 +26,14 @@ type stepRun struct {
 	stopping  context.Context // ends when the worker is stopping; nil outside Work
 	timeoutAt time.Time       // zero without a time limit
 
-	readOnce sync.Once
-	stored   map[stepName]json.RawMessage // the steps and outcomes of earlier runs; set by readOnce
-	readErr  error
+	reading sync.Mutex // lets one branch read the stored steps for all; guards readAt and readErr
+	readAt  time.Time  // when the latest read began; zero before the first
+	readErr error
 
 	mu         sync.Mutex
+	stored     map[stepName]json.RawMessage // the steps and outcomes that have been read
+	turns      turns
+	waiting    int               // the calls of WaitFor that are under way
 	names      map[stepName]bool // the names that this run has used
 	active     int               // the calls of Step and Sleep that are under way
 	sleeping   int               // those of them that are in waitForBranches
@@ -100,13 +103,22 @@ func (r *stepRun) begin(ctx context.Context, id stepName) error {
 	r.branched = r.active > 0 || !isCalledFrom("callHandler")
 	r.unanswered = nil
 	r.active++
+	if id.signal {
+		r.waiting++
+	}
 	return nil
 }
 
-func (r *stepRun) end() {
+func (r *stepRun) end(id stepName) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.active--
+	if id.signal {
+		r.waiting--
+	}
+	if r.names[id] { // otherwise the name may be used again
+		r.turns.leave(id)
+	}
 	r.noteChangeLocked()
 }
 
@@ -118,12 +130,49 @@ func (r *stepRun) noteChangeLocked() {
 	r.changed, r.changedAt = make(chan struct{}), time.Now()
 }
 
-// earlier returns the JSON that was stored for a step or a wait before this run, or nil. The first call reads them all.
-func (r *stepRun) earlier(id stepName) (json.RawMessage, error) {
-	if r.isUnderWork() {
-		r.readOnce.Do(func() { r.stored, r.readErr = r.agent.read() })
+// awaitChangeLocked releases the mutex until a call ends or begins to wait, ctx ends, or the given time has passed.
+func (r *stepRun) awaitChangeLocked(ctx context.Context, wait time.Duration) {
+	if r.changed == nil {
+		r.changed = make(chan struct{})
 	}
+	changed := r.changed
+	r.mu.Unlock()
+	defer r.mu.Lock()
+	select {
+	case <-changed:
+	case <-ctx.Done():
+	case <-time.After(wait):
+	}
+}
+
+// earlier returns the JSON that the run has read for a step or a wait, or nil. The first call reads them all.
+func (r *stepRun) earlier(id stepName) (json.RawMessage, error) {
+	r.reading.Lock()
+	defer r.reading.Unlock()
+	if r.isUnderWork() && r.readAt.IsZero() {
+		r.readErr = r.readSteps()
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
 	return r.stored[id], r.readErr
+}
+
+// readSteps reads the job's steps, and wakes the waits that now have an outcome. The caller must hold reading.
+func (r *stepRun) readSteps() error {
+	r.readAt = time.Now()
+	steps, err := r.agent.read()
+	if err != nil {
+		return err
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.stored = make(map[stepName]json.RawMessage, len(steps))
+	for _, step := range steps {
+		r.stored[stepName{name: step.Name, signal: step.Signal}] = step.Value
+	}
+	r.turns.learn(steps)
+	r.noteChangeLocked()
+	return nil
 }
 
 // valueOf returns the stored JSON of a step. If the job has no such step, it first stores what compute returns.

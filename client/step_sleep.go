@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"math"
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
@@ -19,10 +20,11 @@ const (
 
 // sleep stores wakeAt as the step name, unless the job has that step. It returns nil once the stored time has passed.
 func (r *stepRun) sleep(ctx context.Context, name string, wakeAt time.Time) error {
-	if err := r.begin(ctx, stepName{name: name}); err != nil {
+	own := newTurn(stepName{name: name})
+	if err := r.begin(ctx, own.id); err != nil {
 		return err
 	}
-	defer r.end()
+	defer r.end(own.id)
 	stored, err := r.valueOf(name, nil, lossCheck{}, func() (any, error) {
 		switch left := time.Until(wakeAt); {
 		case left > horizon.Max:
@@ -42,14 +44,23 @@ func (r *stepRun) sleep(ctx context.Context, name string, wakeAt time.Time) erro
 	if err := json.Unmarshal(stored, &storedAt); err != nil || storedAt.IsZero() {
 		return r.abort(fmt.Errorf("client: the stored value of step %q is not a waking time: give the sleep another name", name))
 	}
-	if !r.isUnderWork() || !storedAt.After(time.Now()) {
+	if !r.isUnderWork() {
 		return nil
 	}
-	return r.waitForBranches(ctx, api.PauseSleep, name, storedAt)
+	r.mu.Lock()
+	r.turns.expect(own.id, storedAt)
+	r.mu.Unlock()
+	if storedAt.After(time.Now()) {
+		if err := r.waitForBranches(ctx, api.PauseSleep, name, storedAt); err != nil {
+			return err
+		}
+	}
+	return r.awaitTurn(ctx, own)
 }
 
 // waitForBranches blocks a sleep or a wait while other branches can go on, and then pauses the job. It returns nil if wakeAt comes
-// while a step is under way. A sleep that is cancelled, or that the handler has left behind, does not pause the job.
+// while a step is under way, or once the run has read the outcome of the wait. A sleep that is cancelled, or that the handler
+// has left behind, does not pause the job.
 func (r *stepRun) waitForBranches(ctx context.Context, kind api.PauseReason, name string, wakeAt time.Time) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -74,31 +85,33 @@ func (r *stepRun) waitForBranches(ctx context.Context, kind api.PauseReason, nam
 			return context.Cause(ctx)
 		case r.ending:
 			return fmt.Errorf("client: the sleep %q is dropped, because the job's handler has returned", name)
+		case kind == api.PauseSignal && r.turns.knows(stepName{name: name, signal: true}):
+			return nil
 		case wait <= 0 && idle:
 			return r.pauseLocked(kind, wakeAt, why)
 		case wait <= 0:
 			return nil
 		}
-		changed := r.changed
-		r.mu.Unlock()
-		select {
-		case <-changed:
-		case <-ctx.Done():
-		case <-time.After(wait):
-		}
-		r.mu.Lock()
+		r.awaitChangeLocked(ctx, wait)
 	}
 }
 
 // graceLeftLocked returns how much longer an idle run waits for another step. The wait ends well before the job's timeout.
 func (r *stepRun) graceLeftLocked() time.Duration {
-	grace := loneGrace
-	if r.branched {
-		grace = branchGrace
+	return min(graceFor(r.branched)-time.Since(r.changedAt), r.timeToSpare())
+}
+
+func graceFor(branched bool) time.Duration {
+	if branched {
+		return branchGrace
 	}
-	left := grace - time.Since(r.changedAt)
+	return loneGrace
+}
+
+// timeToSpare returns how long the run can wait for another branch without risking its timeout.
+func (r *stepRun) timeToSpare() time.Duration {
 	if r.timeoutAt.IsZero() {
-		return left
+		return math.MaxInt64
 	}
-	return min(left, time.Until(r.timeoutAt)-branchGrace)
+	return time.Until(r.timeoutAt) - branchGrace
 }

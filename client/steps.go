@@ -67,7 +67,7 @@ func step[T any](ctx context.Context, m *Message, name string, cost *StepCost[T]
 	if err := run.begin(ctx, stepName{name: name}); err != nil {
 		return zero, err
 	}
-	defer run.end()
+	defer run.end(stepName{name: name})
 	var invalidCost error
 	stored, err := run.valueOf(name, amount, m.stepLossCheck(name), func() (any, error) {
 		return run.execute(ctx, name, amount, func(ctx context.Context) (any, error) {

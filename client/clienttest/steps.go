@@ -41,11 +41,11 @@ func (a *Agent) updateRunning(token string, change func(*Message) *api.Error) (f
 	return fault
 }
 
-func (a *Agent) listSteps(w http.ResponseWriter, _ *http.Request, names []string) (any, *api.Error) {
+func (a *Agent) listSteps(w http.ResponseWriter, r *http.Request, names []string) (any, *api.Error) {
 	var body bytes.Buffer
 	fault := a.updateRunning(names[0], func(m *Message) *api.Error {
 		for _, step := range m.steps {
-			if !step.Signal {
+			if !step.Signal || r.Header.Get(api.HeaderSignals) == "true" {
 				_ = json.NewEncoder(&body).Encode(step)
 			}
 		}

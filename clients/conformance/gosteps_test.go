@@ -27,6 +27,7 @@ type stepOrder struct {
 	ThenMS     *int `json:"then_ms"`
 	Until      time.Time
 	All, Race  [][]stepOrder
+	Winner     bool
 	PlainMS    int `json:"plain_ms"`
 	Progress   string
 	Checkpoint bool
@@ -79,7 +80,7 @@ func (o stepOrder) obey(ctx context.Context, m *client.Message) (any, error) {
 		sent, err := client.Signal(ctx, m.Queue, client.JobRef{ID: o.To, Key: &m.Key}, o.Name, o.Value)
 		return err == nil && sent.Duplicate, err
 	case o.All != nil || o.Race != nil:
-		return nil, o.runBranches(ctx, m)
+		return o.runBranches(ctx, m)
 	case o.PlainMS > 0:
 		time.Sleep(time.Duration(o.PlainMS) * time.Millisecond)
 		return nil, nil
@@ -113,26 +114,30 @@ func (o stepOrder) step(ctx context.Context, m *client.Message) (any, error) {
 	return client.StepWithCost(ctx, m, o.Name, cost, run)
 }
 
-func (o stepOrder) runBranches(ctx context.Context, m *client.Message) error {
+func (o stepOrder) runBranches(ctx context.Context, m *client.Message) (winner any, _ error) {
 	branches := slices.Concat(o.All, o.Race)
-	first, each := make(chan error, len(branches)), make([]chan error, len(branches))
+	first, each := make(chan int, len(branches)), make([]chan error, len(branches))
 	for i, branch := range branches {
 		each[i] = make(chan error, 1)
 		go func() {
 			_, err := runEntries(ctx, m, branch)
-			first <- err
+			first <- i
 			each[i] <- err
 		}()
 	}
 	if o.Race != nil {
-		return <-first
+		i := <-first
+		if o.Winner {
+			winner = i
+		}
+		return winner, <-each[i]
 	}
 	for _, ended := range each {
 		if err := <-ended; err != nil {
-			return err
+			return nil, err
 		}
 	}
-	return nil
+	return nil, nil
 }
 
 func (o stepOrder) run(ctx context.Context, m *client.Message) (any, error) {

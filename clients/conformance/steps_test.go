@@ -14,6 +14,8 @@ package conformance
 //	{"progress":"half"} set the progress
 //	{"checkpoint":true} poll should_give_way until it is true, and then snooze for 0s
 //
+// With "winner":true, the result of a race is the index of the branch that has ended first.
+//
 // An entry with "timeout_ms" waits for the signal "name", and its result is the outcome. An entry with "to" sends "value"
 // as that signal to the tenant's job with this id, and its result is whether that was a duplicate.
 //

@@ -357,7 +357,7 @@ class FakeAgent {
     if (call === 'give-way') {
       answer.end(line({ give_way: Boolean(typeof this.giveWay === 'function' ? this.giveWay(running) : this.giveWay) }));
     } else if (name === undefined) {
-      answer.end(entry.steps.list(true).filter((step) => !step.signal).map(line).join(''));
+      answer.end(entry.steps.list(true).map(line).join(''));
     } else if (action === 'wait') {
       answer.end(line(entry.steps.wait(name, milliseconds(timeout), this.maxStepBytes)));
     } else if (action === 'charge') {

@@ -46,13 +46,14 @@ const around = (name) => async (message, next) => {
   return next().finally(() => say({ event: `/${name}` }));
 };
 
-async function runUnnamed(message, { all = [], race, plain_ms: ms, progress, checkpoint }) {
+async function runUnnamed(message, { all = [], race, winner, plain_ms: ms, progress, checkpoint }) {
   if (ms) await sleep(ms);
   if (progress) message.progress = progress;
   while (checkpoint && !await message.shouldGiveWay()) await sleep(10);
   if (checkpoint) throw new Snooze(0);
-  if (race) await Promise.race(race.map((entries) => runSteps(message, entries)));
+  const first = race && await Promise.race(race.map((entries, index) => runSteps(message, entries).then(() => index)));
   for (const branch of all.map((entries) => runSteps(message, entries))) await branch;
+  return winner ? first : undefined;
 }
 
 // runStep runs an entry of a payload's list of steps, as clients/conformance/steps_test.go describes.

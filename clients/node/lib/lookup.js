@@ -4,7 +4,7 @@ const { performance, sleep } = require('./clock.js');
 const { FairleadError } = require('./errors.js');
 const { call, outage } = require('./outages.js');
 const { call: callOnce, duration, pathOf, pools, queuePath } = require('./socket.js');
-const { ANY_TENANT, bytesOf, listFilter, milliseconds, refuseOptions, tenantFilter, text, trimId } = require('./values.js');
+const { ANY_TENANT, bytesOf, milliseconds, refuseOptions, tenantFilter, text, trimId } = require('./values.js');
 const { ask } = require('./waits.js');
 
 /** @typedef {import('../index.js').Job} Job */
@@ -25,9 +25,10 @@ async function job(queue, ref, { payload, socket, ...unknown } = {}) {
 
 /** @type {typeof import('../index.js').jobs} */
 async function* jobs(queue, options = {}) {
-  const { state, key: _, id, kind, payload, socket, ...unknown } = options;
+  const { state, key, id, kind, payload, socket, ...unknown } = options;
   refuseOptions('jobs', unknown);
-  const query = { ...given({ state, id, kind, payload: payload || undefined }), ...listFilter(options) };
+  /** @type {Query} */
+  const query = { ...given({ state, id, kind, payload: payload || undefined }), ...('key' in options && tenantFilter(key)) };
   do {
     const page = await get(queue, query, { socket });
     yield* page.jobs.map(readJob);

@@ -4,7 +4,7 @@ const { FairleadError } = require('./errors.js');
 const { draft, requestHeaders } = require('./publish.js');
 const { call } = require('./outages.js');
 const { pathOf, pools, queuePath } = require('./socket.js');
-const { listFilter, refuseOptions, span, text } = require('./values.js');
+const { refuseOptions, span, tenantFilter, text } = require('./values.js');
 
 /** @type {typeof import('../index.js').schedule} */
 async function schedule(queue, name, data, { cron, timezone, every, socket, ...options } = /** @type {any} */ ({})) {
@@ -31,9 +31,9 @@ async function unschedule(queue, name, { key, socket, ...unknown } = {}) {
 
 /** @type {typeof import('../index.js').schedules} */
 async function* schedules(queue, options = {}) {
-  const { key: _, socket, ...unknown } = options;
+  const { key, socket, ...unknown } = options;
   refuseOptions('schedules', unknown);
-  const query = listFilter(options);
+  const query = 'key' in options ? tenantFilter(key) : {};
   do {
     const page = JSON.parse(await call(pathOf(socket), { pool: pools.publish, path: `${queuePath(queue)}/schedules?${new URLSearchParams(query)}` }));
     yield* page.schedules.map(readSchedule);

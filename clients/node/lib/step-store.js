@@ -6,6 +6,8 @@ const { call, pools } = require('./socket.js');
 
 const GIVE_WAY_TIMEOUT = 2000; // ms
 
+/** @typedef {{ name: string, at: string, value: unknown, signal?: boolean }} StoredStep */
+
 class StepStore {
   #socket;
   #path;
@@ -25,18 +27,17 @@ class StepStore {
   }
 
   /**
-   * Resolves with the values of the job's stored steps by name. Rejects unless it has the whole list.
-   * @type {(firstStep: string) => Promise<Map<string, unknown>>}
+   * Resolves with the job's stored steps and outcomes, the oldest first. Rejects unless it has the whole list.
+   * @type {(firstStep: string) => Promise<StoredStep[]>}
    */
   async read(firstStep) {
     const text = await this.#send(firstStep, { path: `${this.#path}/steps`, headers: { 'Fairlead-Signals': 'true' } });
-    const steps = new Map();
-    for (const line of text.split('\n').filter(Boolean)) {
+    return text.split('\n').filter(Boolean).map((line) => {
       const step = parse(firstStep, line);
       if (typeof step?.name !== 'string' || step.value === undefined) throw invalid(firstStep, line);
-      (step.signal ? this.#outcomes : steps).set(step.name, step.value);
-    }
-    return steps;
+      if (step.signal) this.#outcomes.set(step.name, step.value);
+      return step;
+    });
   }
 
   /**

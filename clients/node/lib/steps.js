@@ -3,13 +3,14 @@
 const { builtin } = require('./builtin.js');
 const { AsyncLocalStorage } = builtin('node:async_hooks');
 const { inspect } = builtin('node:util');
-const { clearTimeout, performance, setTimeout, unixNow } = require('./clock.js');
+const { clearTimeout, performance, setImmediate, setTimeout, unixNow } = require('./clock.js');
 const { Reject, MAX_DELAY } = require('./errors.js');
 const { Handled } = require('./handled.js');
 const { encode, readable } = require('./json.js');
 const { Pause, ignoreUnhandledPauses } = require('./pause.js');
 const { validate } = require('./schemas.js');
 const { declaredCost, waitTimeout } = require('./step-options.js');
+const { Turns, labelOf } = require('./turns.js');
 const { wholeCost } = require('./values.js');
 const { withCause } = require('./verdict.js');
 const { lengthOf, unixTime } = require('./waking.js');
@@ -44,9 +45,6 @@ const enclosing = new AsyncLocalStorage();
 /** @type {(name: string) => string} */
 const sleepReason = (name) => `the job paused to sleep in step ${JSON.stringify(name)}`;
 
-/** @type {(what: 'step' | 'signal', name: string) => string} */
-const labelOf = (what, name) => `${what} ${JSON.stringify(name)}`;
-
 /**
  * Returns the error for a signal that its schema refuses. Its cause gives the job a grace, because a newer worker may know the value.
  * @type {(name: string, problem: string) => Error}
@@ -61,6 +59,12 @@ class StepRun {
   #timeoutAt;
   /** @type {Promise<Map<string, unknown>> | undefined} the steps of earlier runs */
   #stored;
+  #readAt = 0; // the Unix time at which the latest read of the steps began
+  #refreshed = Promise.resolve(); // the latest further read
+  #turns = new Turns();
+  /** @type {Map<string, Set<() => void>>} by label, what tells a held call that it is the first now; waking all would be quadratic */
+  #turnWakers = new Map();
+  #waiting = 0; // the calls of waitFor that are under way
   /** @type {Set<string>} */
   #names = new Set();
   /** @type {Set<Promise<void>>} the calls of step and sleep that are under way */
@@ -125,8 +129,13 @@ class StepRun {
           await this.#read(name); // the store reads the decided waits with the steps
           return this.#host?.store.wait(name, timeout);
         }) ?? {};
-        if (until === undefined) return value === null ? null : this.#orAbort(() => validate(options.schema, value, (problem) => rejectSignal(name, problem)));
-        await this.#waitForBranches(call, until, 'signal', `the job paused to wait for the signal ${JSON.stringify(name)}`, options.signal);
+        if (until === undefined) {
+          const result = value === null ? null : await this.#orAbort(() => validate(options.schema, value, (problem) => rejectSignal(name, problem)));
+          await this.#awaitTurn('signal', name, unixNow(), options.signal);
+          return result;
+        }
+        const isDecided = () => this.#turns.knows(labelOf('signal', name));
+        await this.#waitForBranches(call, until, 'signal', `the job paused to wait for the signal ${JSON.stringify(name)}`, { signal: options.signal, isDecided });
       }
     });
     return call;
@@ -191,23 +200,53 @@ class StepRun {
         throw new RangeError(`step ${JSON.stringify(name)} cannot sleep ${problem}, at most ten years from now`);
       }));
       if (Number.isNaN(wakeAt)) throw this.#abort(new TypeError(`the stored value of step ${JSON.stringify(name)} is not a waking time: give the sleep another name`));
-      if (this.#host && wakeAt > unixNow()) await this.#waitForBranches(call, wakeAt, 'sleep', sleepReason(name), signal);
+      this.#turns.expect(labelOf('step', name), wakeAt);
+      if (this.#host && wakeAt > unixNow()) await this.#waitForBranches(call, wakeAt, 'sleep', sleepReason(name), { signal });
+      await this.#awaitTurn('step', name, wakeAt, signal);
     });
     return call;
   }
 
   /**
-   * Keeps a sleep or a wait pending while other branches can go on, and then pauses the job. It resolves if its time comes while a step is under
-   * way. A sleep that is aborted, or that has lost a race, does not pause the job. One that nobody has awaited does.
-   * @type {(call: Handled, wakeAt: number, kind: PauseReason, reason: string, signal?: AbortSignal) => Promise<void>}
+   * Keeps a sleep or a wait that is over pending until those with earlier outcomes have resolved.
+   * @type {(what: 'step' | 'signal', name: string, overAt: number, signal?: AbortSignal) => Promise<void>}
    */
-  async #waitForBranches(call, wakeAt, kind, reason, signal) {
+  async #awaitTurn(what, name, overAt, signal) {
+    if (!this.#host) return;
+    const label = labelOf(what, name);
+    // If the outcome is newer than the list of steps, a rival's signal may have come before it.
+    const isStale = () => (what === 'signal' ? this.#active.size > 1 && !this.#turns.knows(label) : this.#waiting > 0 && overAt > this.#readAt);
+    if (isStale()) await (this.#refreshed = this.#refreshed.then(async () => { if (isStale()) await this.#readSteps(name); }));
+    this.#turns.expect(label, overAt);
+    this.#turns.hold(label, performance.now());
+    this.#turnWakers.set(label, new Set());
+    for (;;) {
+      const { taken } = this.#turns;
+      await new Promise((resolve) => { setImmediate(resolve); }); // the promises that follow the previous turn settle first
+      signal?.throwIfAborted();
+      if (this.#ending) return;
+      const grace = this.#active.size > 1 ? BRANCH_GRACE : LONE_GRACE;
+      const wait = this.#turns.timeLeft(label, performance.now(), grace, this.#timeToSpare());
+      if (wait <= 0 && this.#turns.taken === taken) return this.#turns.take(label, performance.now(), grace);
+      if (wait <= 0) continue;
+      if (this.#fatal || this.#pause) throw this.#fatal ? this.#fatal.error : this.#signal(); // the earlier call can no longer begin
+      await (wait === Infinity ? this.#nextChange(BRANCH_GRACE, signal, this.#turnWakers.get(label)) : this.#nextChange(wait, signal));
+    }
+  }
+
+  /**
+   * Keeps a sleep or a wait pending while other branches can go on, and then pauses the job. It resolves if its time comes while a step is under
+   * way, or once it is decided. A sleep that is aborted, or that has lost a race, does not pause the job. One that nobody has awaited does.
+   * @type {(call: Handled, wakeAt: number, kind: PauseReason, reason: string, ends: { signal?: AbortSignal, isDecided?: () => boolean }) => Promise<void>}
+   */
+  async #waitForBranches(call, wakeAt, kind, reason, { signal, isDecided }) {
     this.#sleeping++;
     this.#changedAt = performance.now();
     try {
       while (!this.#fatal && !this.#pause) {
         signal?.throwIfAborted();
         if (this.#ending && call.observed) throw this.#signal({ wakeAt, reason });
+        if (isDecided?.()) return;
         const idle = this.#sleeping === this.#active.size;
         const wait = Math.min(wakeAt - unixNow(), idle ? this.#graceLeft() : LONGEST_TIMER);
         if (this.#ending || (wait <= 0 && idle)) break;
@@ -226,24 +265,31 @@ class StepRun {
    */
   #graceLeft() {
     const left = this.#changedAt + (this.#branched ? BRANCH_GRACE : LONE_GRACE) - performance.now();
-    return Math.min(left, this.#timeoutAt - unixNow() - BRANCH_GRACE);
+    return Math.min(left, this.#timeToSpare());
   }
 
   /**
-   * Resolves when a call or the handler ends, when the signal is aborted, or after so many milliseconds.
-   * @type {(ms: number, signal?: AbortSignal) => Promise<void>}
+   * Returns how long the run can wait for another branch without risking its timeout.
+   * @returns {number}
    */
-  #nextChange(ms, signal) {
+  #timeToSpare() { return this.#timeoutAt - unixNow() - BRANCH_GRACE; }
+
+  /**
+   * Resolves when a call or the handler ends, when the signal is aborted, or after so many milliseconds. With other `wakers`, it
+   * ignores the ends of calls and of the handler.
+   * @type {(ms: number, signal?: AbortSignal, wakers?: Set<() => void>) => Promise<void>}
+   */
+  #nextChange(ms, signal, wakers = this.#wakers) {
     return new Promise((resolve) => {
       const wake = () => {
         clearTimeout(timer);
         signal?.removeEventListener('abort', wake);
-        this.#wakers.delete(wake);
+        wakers.delete(wake);
         resolve();
       };
       const timer = setTimeout(wake, ms);
       signal?.addEventListener('abort', wake);
-      this.#wakers.add(wake);
+      wakers.add(wake);
     });
   }
 
@@ -258,12 +304,17 @@ class StepRun {
    * @type {(what: 'step' | 'signal', name: string, run: () => Promise<unknown>) => Handled}
    */
   #track(what, name, run) {
+    let label = ''; // stays empty for a call that may not begin
     const call = new Handled((resolve) => {
       this.#admit(what, name);
+      label = labelOf(what, name);
       resolve(run());
     });
     const leave = () => { // it runs before the handler goes on, so that consecutive calls do not overlap
       this.#active.delete(ended);
+      if (what === 'signal') this.#waiting--;
+      if (this.#names.has(label)) this.#turns.leave(label); // otherwise the name may be used again
+      if (this.#turnWakers.delete(label)) for (const wake of this.#turnWakers.get(this.#turns.first() ?? '') ?? []) wake();
       this.#noteChange();
     };
     const ended = /** @type {Promise<void>} */ (Promise.prototype.then.call(call, leave, (error) => {
@@ -272,6 +323,7 @@ class StepRun {
     }));
     this.#branched = this.#active.size > 0;
     this.#active.add(ended);
+    if (what === 'signal') this.#waiting++;
     return call;
   }
 
@@ -308,8 +360,20 @@ class StepRun {
    * @type {(name: string) => Promise<Map<string, unknown>> | undefined}
    */
   #read(name) {
-    this.#stored ??= this.#host?.store.read(name).catch((error) => { throw this.#abort(error); });
+    this.#stored ??= this.#host && this.#readSteps(name).then((steps) => new Map(steps.filter(({ signal }) => !signal).map((step) => [step.name, step.value])));
     return this.#stored;
+  }
+
+  /**
+   * Reads the job's steps, and wakes the waits that now have an outcome.
+   * @type {(name: string) => Promise<import('./step-store.js').StoredStep[]>}
+   */
+  async #readSteps(name) {
+    this.#readAt = unixNow();
+    const steps = await this.#orAbort(() => this.#host?.store.read(name)) ?? [];
+    this.#turns.learn(steps);
+    this.#noteChange();
+    return steps;
   }
 
   /**

@@ -50,12 +50,6 @@ function text(value, option) {
  */
 const tenantFilter = (key) => (key === ANY_TENANT ? {} : { key: text(key ?? '', 'key') });
 
-/**
- * Returns the tenant filter of a list's options. Only a list without the option `key` has all tenants.
- * @type {(options: { key?: unknown }) => Record<string, string>}
- */
-const listFilter = (options) => ('key' in options ? tenantFilter(options.key) : {});
-
 /** @type {(value: unknown, option: string) => string} */
 function span(value, option) {
   const ms = milliseconds(value);
@@ -154,4 +148,4 @@ function wholeCost(name, cost) {
   throw new RangeError(`${name} is ${inspect(cost)}: write a number from 0 to ${MAX_COST}`);
 }
 
-module.exports = { ANY_TENANT, listFilter, tenantFilter, MAX_COST, bytesOf, metadata, milliseconds, refuseOptions, span, text, trimId, wholeCost };
+module.exports = { ANY_TENANT, tenantFilter, MAX_COST, bytesOf, metadata, milliseconds, refuseOptions, span, text, trimId, wholeCost };

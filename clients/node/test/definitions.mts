@@ -19,7 +19,7 @@ await new FakeAgent().work('docs', [summarizer]);
 (await remind.result(await remind.publish({ at: new Date() }))).toFixed();
 
 const transfer = defineJob<{ ids: bigint[] }, bigint>('docs', 'transfer');
-transfer.handle(({ ids }) => BigInt(ids[0] satisfies number | bigint));
+transfer.handle(({ ids }) => BigInt((ids satisfies (number | bigint)[]).length));
 (await transfer.result({ id: 'may', key: ANY_TENANT })) satisfies string;
 
 // @ts-expect-error a field has the wrong type

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { afterEach, beforeEach, test } from 'node:test';
-import { cancel, defineJob, job, jobs, publish, publishBatch, signal, Snooze, wait } from 'fairlead';
+import { ANY_TENANT, cancel, defineJob, job, jobs, publish, publishBatch, signal, Snooze, wait } from 'fairlead';
 import { FakeAgent, message } from 'fairlead/testing';
 
 let agent;
@@ -148,4 +148,12 @@ test('every member of a reference must match its job', async () => {
     assert.equal((await signal('q', 'go', true, right)).seq, seq);
   }
   assert.equal(await cancel('q', { ...published, id: 'd17' }), true);
+});
+
+test('a wait on a shared connection also needs the key, and only lookups take ANY_TENANT', async () => {
+  await publish('q', 'x', { key: 'acme', id: 'may' });
+  const waits = Array.from({ length: 20 }, () => wait('q', { id: 'may' }, { timeout: 0 }));
+  await Promise.all(waits.map((one) => assert.rejects(one, { code: 'unknown_job', message: /without a tenant/ })));
+  await assert.rejects(cancel('q', { id: 'may', key: ANY_TENANT }), TypeError);
+  await assert.rejects(publish('q', 'x', { key: ANY_TENANT }), TypeError);
 });

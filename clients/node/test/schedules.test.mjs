@@ -33,3 +33,9 @@ test('mistakes in a schedule are refused', async () => {
   await assert.rejects(schedule('reports', '', '', { every: 5000 }), /needs a name/);
   assert.deepEqual(agent.schedules, []);
 });
+
+test('a null key lists only the schedules without a tenant', async () => {
+  await schedule('reports', 'theirs', '', { key: 'acme', every: '1h' });
+  await schedule('reports', 'ours', '', { every: '1h' });
+  assert.deepEqual([await names({ key: null }), await names({ key: undefined }), (await names()).length], [['ours'], ['ours'], 2]);
+});

@@ -226,9 +226,10 @@ def cost_options(entry):
 
 
 def run_unnamed(message, entry):
-    def branch(entries):
+    def branch(index, entries):
         for one in entries:
             run_step(message, one)
+        return index
 
     time.sleep(entry.get("plain_ms", 0) / 1000)
     if "progress" in entry:
@@ -238,16 +239,18 @@ def run_unnamed(message, entry):
             time.sleep(0.01)
         raise Snooze(0)
     pool = ThreadPoolExecutor()
-    branches = [pool.submit(branch, entries) for entries in entry.get("all", entry.get("race", []))]
+    branches = [pool.submit(branch, *one) for one in enumerate(entry.get("all", entry.get("race", [])))]
     pool.shutdown(wait=False)
     for awaited in [next(as_completed(branches))] if "race" in entry else branches:
-        awaited.result()
+        index = awaited.result()
+    return index if entry.get("winner") else None
 
 
 async def run_unnamed_async(message, entry):
-    async def branch(entries):
+    async def branch(index, entries):
         for one in entries:
             await run_step_async(message, one)
+        return index
 
     await asyncio.sleep(entry.get("plain_ms", 0) / 1000)
     if "progress" in entry:
@@ -256,9 +259,10 @@ async def run_unnamed_async(message, entry):
         while not await message.should_give_way():
             await asyncio.sleep(0.01)
         raise Snooze(0)
-    branches = [asyncio.create_task(branch(entries)) for entries in entry.get("all", entry.get("race", []))]
+    branches = [asyncio.create_task(branch(*one)) for one in enumerate(entry.get("all", entry.get("race", [])))]
     for awaited in [next(asyncio.as_completed(branches))] if "race" in entry else branches:
-        await awaited
+        index = await awaited
+    return index if entry.get("winner") else None
 
 
 def run_step(message, entry):

@@ -61,7 +61,6 @@ class Record:
     output_dropped: bool = False
     delayed: bool = False
     reason: str = ""  #: why it is dead
-    skipped_seconds: float = 0  #: the total of its snoozes, which have ended at once
     pause: str = ""  #: of its latest settlement
     wakes_at: datetime | None = None  #: if that was a sleep or a wait
     waits: dict[str, datetime] = field(default_factory=dict)  #: the deadlines of its waits that have no outcome
@@ -79,7 +78,7 @@ class Record:
             return self.steps.wait(name, timeout)
         deadline = datetime.now(timezone.utc) + timedelta(seconds=timeout)
         self.waits.setdefault(name, deadline)
-        return {"until": written(deadline + timedelta(seconds=self.skipped_seconds + WAIT_MARGIN))}
+        return {"until": written(deadline + timedelta(seconds=self.steps.skipped_seconds + WAIT_MARGIN))}
 
     def end_wait(self, name: str, value: str) -> dict[str, Any]:
         """Store JSON text as the outcome of a wait, and return the answer for the sender. "null" stands for a timeout."""
@@ -109,7 +108,7 @@ class Record:
         self.output_dropped = settlement.get("output_dropped", False)
         if settlement["result"] == "snooze":
             del self.attempts[-1:]
-            self.skipped_seconds += 0 if waiting else delay
+            self.steps.skipped_seconds += 0 if waiting else delay
         elif self.attempts:
             self.attempts[-1].update(ended_at=_now(), error=settlement.get("reason", ""))
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import threading
 import time
-from datetime import datetime, timezone
+from datetime import datetime, timedelta, timezone
 from typing import Any
 
 from .errors import FairleadError
@@ -20,6 +20,7 @@ class MemoryStore:
     """The steps of one job, in the dictionary ``values``. As the store of a test's message, it ends every sleep and wait at once."""
 
     def __init__(self, values: dict[str, Any], *, max_bytes: int = MAX_BYTES, give_way: bool = False) -> None:
+        self.skipped_seconds = 0.0  #: the total of the job's snoozes, which have ended at once; its steps are stored that much later
         self._max_bytes = max_bytes
         self._give_way = give_way
         self._lock = threading.Lock()  # guards what follows
@@ -28,9 +29,9 @@ class MemoryStore:
         self._entries: list[dict[str, Any]] = [{"name": name, "at": _now()} for name in values]  # of both, the oldest first
         self._bytes = sum(len(json.dumps(value, ensure_ascii=False, separators=(",", ":")).encode()) for value in values.values())
 
-    def read(self) -> dict[str, Any]:
-        with self._lock:
-            return dict(_copy(self._values))
+    def read(self) -> list[dict[str, Any]]:
+        with self._lock:  # without times, because a test's message has no order to keep
+            return [{"name": name, "value": value} for name, value in _copy(self._values).items()]
 
     def put(self, name: str, value: str, cost: int | None = None) -> Any:
         return self._add({"name": name} if cost is None else {"name": name, "cost": cost}, value)
@@ -73,7 +74,7 @@ class MemoryStore:
             if name not in table:
                 self._check(name, size)
                 table[name] = json.loads(value)
-                self._entries.append({**entry, "at": _now()})
+                self._entries.append({**entry, "at": _now(self.skipped_seconds)})
                 self._bytes += size
             return _copy(table[name])
 
@@ -89,8 +90,8 @@ class MemoryStore:
                 raise FairleadError("payload_too_large", f"the job would have {amount} {what}, but the limit is {limit}", status=413)
 
 
-def _now() -> str:
-    return written(datetime.now(timezone.utc))
+def _now(skipped_seconds: float = 0) -> str:
+    return written(datetime.now(timezone.utc) + timedelta(seconds=skipped_seconds))
 
 
 def _copy(value: Any) -> Any:

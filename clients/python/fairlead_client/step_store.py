@@ -19,8 +19,8 @@ MAX_VALUE = 256 << 10  # bytes of JSON
 class Store(Protocol):
     """Where a job's steps are kept. Its methods block, and several threads may call them."""
 
-    def read(self) -> dict[str, Any]:
-        """Return the stored values by name, or raise FairleadError."""
+    def read(self) -> list[dict[str, Any]]:
+        """Return the stored steps and outcomes as an agent writes them, the oldest first. It can raise FairleadError."""
 
     def put(self, name: str, value: str, cost: int | None = None) -> Any:
         """Store JSON text unless the step exists. Return the stored value, or raise FairleadError."""
@@ -50,10 +50,9 @@ class AgentStore:
         self._path = f"/v1/messages/{quote(message.token, safe='')}"
         self._outcomes: dict[str, Any] = {}  # of the waits that were decided when the steps were read
 
-    def read(self) -> dict[str, Any]:
-        steps: dict[str, Any] = {}
-        for step in map(parse, self._call("GET", "steps", headers={"Fairlead-Signals": "true"}).splitlines()):
-            (self._outcomes if step.get("signal") else steps)[step["name"]] = step["value"]
+    def read(self) -> list[dict[str, Any]]:
+        steps = [parse(line) for line in self._call("GET", "steps", headers={"Fairlead-Signals": "true"}).splitlines()]
+        self._outcomes.update((step["name"], step["value"]) for step in steps if step.get("signal"))
         return steps
 
     def put(self, name: str, value: str, cost: int | None = None) -> Any:

@@ -27,13 +27,10 @@ from .reports import encode, whole_cost
 from .schemas import Schema
 from .settling import OWN_SNOOZE, Settlement
 from .step_store import MAX_NAME, MAX_VALUE, AgentStore, Store
+from .turns import BRANCH_GRACE, LONE_GRACE, Call, Turns
 
 ASK_INTERVAL = 1.0  # seconds between two questions whether to give way
-
-# The client cannot see what a thread or task does between its steps. It assumes that no branch of the handler can go on once no step
-# has been under way for a grace period.
-BRANCH_GRACE = 1.0  # seconds, if the handler is known to have several branches
-LONE_GRACE = 0.02  # otherwise; it lets a branch that has just been started reach its first step
+SETTLE_ROUNDS = 10  # rounds of an event loop in which a task's result reaches those who wait for it
 
 Waking = Callable[[float], float]
 """Returns the waking time of a new sleep, given the present. Both are Unix times."""
@@ -43,18 +40,8 @@ Used = Callable[[Any], float]
 
 _NEW = object()  # the value of a step that is not stored
 
-_current: ContextVar[tuple[Steps, _Call] | None] = ContextVar("fairlead_step", default=None)
+_current: ContextVar[tuple[Steps, Call] | None] = ContextVar("fairlead_step", default=None)
 """The run and the step whose function is running."""
-
-
-class _Call(NamedTuple):
-    """Identifies a step or a wait within a run. A signal may have the same name as a step."""
-
-    kind: str  # step or signal; a sleep is a step
-    name: str
-
-    def __str__(self) -> str:
-        return f"{self.kind} {self.name!r}"
 
 
 class _Pause(NamedTuple):
@@ -76,11 +63,15 @@ class Steps:
 
         self._reading = threading.Lock()  # lets one branch read the stored steps for all
         self._stored: dict[str, Any] | None = None
+        self._read_at = -math.inf  # when the latest read began, on the store's clock
 
-        self._changed = threading.Condition()  # guards what follows
-        self._used: set[_Call] = set()
-        self._under_way: set[_Call] = set()
-        self._sleeping: set[_Call] = set()  # the sleeps and waits that are blocked on other branches
+        self._lock = threading.RLock()
+        self._changed = threading.Condition(self._lock)  # guards what follows
+        self._wakers: dict[Call, Callable[[], object]] = {}  # each tells a held call that it is the first now; waking all would be quadratic
+        self._turns = Turns()
+        self._used: set[Call] = set()
+        self._under_way: set[Call] = set()
+        self._sleeping: set[Call] = set()  # the sleeps and waits that are blocked on other branches
         self._branched = False  # the latest call overlapped another, or came from another thread or task than the handler's
         self._changed_at = -math.inf  # when a call last ended or began to wait
         self._worked = False  # this run has called the function of a step
@@ -96,7 +87,7 @@ class Steps:
         self._ended = False
 
     def step(self, name: str, function: Callable[[], Any], annotation: Any, cost: float | None, used: Used | None) -> Any:
-        with self._in_thread(_Call("step", name)) as call:
+        with self._in_thread(Call("step", name)) as call:
             schema = self._schema(call, annotation)
             value = self._prepare(call, function, schema)
             if value is not _NEW:
@@ -111,19 +102,22 @@ class Steps:
             return self._finish(call, value, schema, paid, used)
 
     def sleep(self, name: str, when: Waking) -> None:
-        with self._in_thread(_Call("step", name)) as call:
-            self._wait_until(call, self._waking_time(call, when))
+        with self._in_thread(Call("step", name)) as call:
+            waking = self._waking_time(call, when)
+            self._wait_until(call, waking)
+            self._await_turn(call, waking)
 
     def wait_for(self, name: str, timeout: Duration, annotation: Any) -> Any:
-        with self._in_thread(_Call("signal", name)) as call:
+        with self._in_thread(Call("signal", name)) as call:
             while True:
                 value, until = self._ask_for_signal(call, timeout, annotation)
                 if until is None:
+                    self._await_turn(call, self._store.now())
                     return value
                 self._wait_until(call, until)
 
     def step_async(self, name: str, function: Callable[[], Any], annotation: Any, cost: float | None, used: Used | None) -> Coroutine[Any, Any, Any]:
-        async def perform(call: _Call) -> Any:
+        async def perform(call: Call) -> Any:
             schema = self._schema(call, annotation)
             value = await asyncio.to_thread(self._prepare, call, function, schema)
             if value is not _NEW:
@@ -135,23 +129,26 @@ class Steps:
                     value = await value
             return await asyncio.to_thread(self._finish, call, value, schema, paid, used)
 
-        return self._to_await(_Call("step", name), perform)
+        return self._to_await(Call("step", name), perform)
 
     def sleep_async(self, name: str, when: Waking) -> Coroutine[Any, Any, Any]:
-        async def perform(call: _Call) -> None:
-            await self._wait_until_async(call, await asyncio.to_thread(self._waking_time, call, when))
+        async def perform(call: Call) -> None:
+            waking = await asyncio.to_thread(self._waking_time, call, when)
+            await self._wait_until_async(call, waking)
+            await self._await_turn_async(call, waking)
 
-        return self._to_await(_Call("step", name), perform)
+        return self._to_await(Call("step", name), perform)
 
     def wait_for_async(self, name: str, timeout: Duration, annotation: Any) -> Coroutine[Any, Any, Any]:
-        async def perform(call: _Call) -> Any:
+        async def perform(call: Call) -> Any:
             while True:
                 value, until = await asyncio.to_thread(self._ask_for_signal, call, timeout, annotation)
                 if until is None:
+                    await self._await_turn_async(call, self._store.now())
                     return value
                 await self._wait_until_async(call, until)
 
-        return self._to_await(_Call("signal", name), perform)
+        return self._to_await(Call("signal", name), perform)
 
     def should_give_way(self) -> bool:
         self._leader_wants_slot()
@@ -197,18 +194,18 @@ class Steps:
         return {"pause": self._pause.kind, **({"no_work": True} if self._pause.waking and not self._worked else {})}
 
     @contextmanager
-    def _in_thread(self, call: _Call) -> Iterator[_Call]:
+    def _in_thread(self, call: Call) -> Iterator[Call]:
         self._enter(call, threading.get_ident())
         try:
             yield call
         finally:
             self._leave(call)
 
-    def _to_await(self, call: _Call, perform: Callable[[_Call], Coroutine[Any, Any, Any]]) -> Coroutine[Any, Any, Any]:
+    def _to_await(self, call: Call, perform: Callable[[Call], Coroutine[Any, Any, Any]]) -> Coroutine[Any, Any, Any]:
         self._unawaited.add(str(call))
         return self._in_task(call, partial(perform, call))
 
-    async def _in_task(self, call: _Call, perform: Callable[[], Coroutine[Any, Any, Any]]) -> Any:
+    async def _in_task(self, call: Call, perform: Callable[[], Coroutine[Any, Any, Any]]) -> Any:
         """Run a step in a task of its own. A TaskGroup cancels the other branches when one pauses, and their steps must survive that."""
         self._unawaited.discard(str(call))
         self._enter(call, asyncio.current_task())
@@ -227,7 +224,7 @@ class Steps:
             raise result
         return result
 
-    def _task_done(self, call: _Call, task: asyncio.Future[Any]) -> None:
+    def _task_done(self, call: Call, task: asyncio.Future[Any]) -> None:
         self._tasks.discard(task)
         self._leave(call)
         self._wake_tasks()
@@ -239,7 +236,7 @@ class Steps:
             self._task_change.set_result(None)
             self._task_change = None
 
-    def _enter(self, call: _Call, branch: object) -> None:
+    def _enter(self, call: Call, branch: object) -> None:
         """Count a step as under way, or raise why it may not begin. ``branch`` is the caller's task, or the id of its thread."""
         with self._changed:
             if self._failure is not None:
@@ -254,8 +251,9 @@ class Steps:
             self._used.add(call)
             self._branched = bool(self._under_way) or branch != self._message._handler_branch
             self._under_way.add(call)
+            self._turns.enter(call, branch, time.monotonic())
 
-    def _check_name(self, call: _Call) -> None:
+    def _check_name(self, call: Call) -> None:
         kind, name = call
         if not isinstance(name, str) or not name:
             raise TypeError(f"the name of a {kind} is {name!r}: use a str that is not empty")
@@ -266,30 +264,34 @@ class Steps:
         if call in self._used or call in self._under_way:
             raise RuntimeError(f"{call} is used twice in one run: give each {kind} a name of its own")
 
-    def _outer_step(self) -> _Call | None:
+    def _outer_step(self) -> Call | None:
         """Return the step whose function is calling, if any."""
         current = _current.get()
         return current[1] if current and current[0] is self and current[1] in self._under_way else None
 
-    def _leave(self, call: _Call) -> None:
+    def _leave(self, call: Call) -> None:
         with self._changed:
             self._under_way.remove(call)
+            self._turns.leave(call)
+            self._wakers.pop(call, None)
+            if self._turns.first is not None:
+                self._wakers[self._turns.first]()
             self._sleeping.discard(call)
             self._changed_at = time.monotonic()
             self._changed.notify_all()
 
-    def _schema(self, call: _Call, annotation: Any) -> Schema | None:
+    def _schema(self, call: Call, annotation: Any) -> Schema | None:
         with self._failing(call):
             return None if annotation is None else Schema(annotation)
 
-    def _convert(self, call: _Call, convert: Callable[[Any], Any], value: Any) -> Any:
+    def _convert(self, call: Call, convert: Callable[[Any], Any], value: Any) -> Any:
         """Read or write the value of a typed step. A value that does not fit fails the run."""
         try:
             return convert(value)
         except ValueError as problem:
             raise self._fail(ValueError(f"the value of {call} does not fit its type: {problem}")) from None
 
-    def _prepare(self, call: _Call, function: object, schema: Schema | None) -> Any:
+    def _prepare(self, call: Call, function: object, schema: Schema | None) -> Any:
         """Return a step's stored value, or _NEW if its function should run now."""
         if not callable(function):
             if inspect.iscoroutine(function):
@@ -306,7 +308,7 @@ class Steps:
             raise self._pause_until(0, "give_way", f"gave way before {call}")
         return _NEW
 
-    def _charge(self, call: _Call, cost: float | None, used: Used | None) -> int | None:
+    def _charge(self, call: Call, cost: float | None, used: Used | None) -> int | None:
         """Pay the declared cost of a new step and return it, or pause the job. A step without a cost asks the agent nothing."""
         if cost is None and used is None:
             return None
@@ -318,7 +320,7 @@ class Steps:
                 return declared
         raise self._pause_until(0, "budget", f"waiting for the budget before {call}")
 
-    def _finish(self, call: _Call, value: Any, schema: Schema | None, paid: int | None, used: Used | None) -> Any:
+    def _finish(self, call: Call, value: Any, schema: Schema | None, paid: int | None, used: Used | None) -> Any:
         """Store a step's result with its real cost. The step is stored even if ``used`` fails, so that it does not run again."""
         try:
             cost = paid if used is None else _step_cost(call, used(value))
@@ -328,7 +330,7 @@ class Steps:
             raise
         return self._put(call, value, schema, cost)
 
-    def _ask_for_signal(self, call: _Call, timeout: Duration, annotation: Any) -> tuple[Any, float | None]:
+    def _ask_for_signal(self, call: Call, timeout: Duration, annotation: Any) -> tuple[Any, float | None]:
         """Return the outcome of a wait and None, or else None and the time at which to ask again."""
         with self._changed:
             self._sleeping.discard(call)
@@ -345,7 +347,7 @@ class Steps:
             with_cause(rejection, "invalid_payload")  # a newer worker may know the value
             raise self._fail(rejection) from None
 
-    def _waking_time(self, call: _Call, when: Waking) -> float:
+    def _waking_time(self, call: Call, when: Waking) -> float:
         """Return the stored waking time of a sleep, and store it first if the sleep is new."""
         value = self._read(call)
         if value is _NEW:
@@ -358,11 +360,14 @@ class Steps:
                 raise self._refuse_sleep(call, f"would last {waking - now:.0f} seconds, but the limit is ten years")
             value = self._put(call, written(datetime.fromtimestamp(max(waking, now), timezone.utc)))
         try:
-            return unix_time(value)
+            waking = unix_time(value)
         except ValueError:
             raise self._fail(ValueError(f"sleep {call.name!r} has the name of a stored step that is no sleep: rename it")) from None
+        with self._changed:
+            self._turns.expect(call, waking)
+        return waking
 
-    def _refuse_sleep(self, call: _Call, problem: str) -> ValueError:
+    def _refuse_sleep(self, call: Call, problem: str) -> ValueError:
         """Return the error for a sleep's argument. The handler may catch it like a step's error, and use the name again."""
         error = ValueError(f"sleep {call.name!r} {problem}")
         with self._changed:
@@ -370,17 +375,77 @@ class Steps:
             self._note_error(error)
         return error
 
-    def _wait_until(self, call: _Call, waking: float) -> None:
+    def _wait_until(self, call: Call, waking: float) -> None:
         with self._changed:
             while wait := self._time_to_wait(call, waking):
                 self._changed.wait(wait)
 
-    async def _wait_until_async(self, call: _Call, waking: float) -> None:
+    async def _wait_until_async(self, call: Call, waking: float) -> None:
         while wait := self._time_to_wait(call, waking, dropped=asyncio.CancelledError()):
-            self._task_change = self._task_change or asyncio.get_running_loop().create_future()
-            await asyncio.wait([self._task_change], timeout=wait)
+            await self._next_change(wait)
 
-    def _time_to_wait(self, call: _Call, waking: float, dropped: BaseException | None = None) -> float:
+    async def _next_change(self, timeout: float) -> None:
+        self._task_change = self._task_change or asyncio.get_running_loop().create_future()
+        await asyncio.wait([self._task_change], timeout=timeout)
+
+    def _await_turn(self, call: Call, over_at: float) -> None:
+        """Block a sleep or a wait that is over until those with earlier outcomes have returned."""
+        self._refresh(call, over_at)
+        is_first = threading.Condition(self._lock)
+        with self._changed:
+            self._hold(call, over_at, is_first.notify)
+            while wait := self._time_to_turn(call):
+                (self._changed if self._turns.first == call else is_first).wait(wait)
+
+    async def _await_turn_async(self, call: Call, over_at: float) -> None:
+        if self._is_stale(call, over_at):
+            await asyncio.to_thread(self._refresh, call, over_at)
+            self._wake_tasks()
+        is_first = asyncio.Event()
+        self._hold(call, over_at, partial(asyncio.get_running_loop().call_soon_threadsafe, is_first.set))
+        while True:
+            while self._turns.first != call:  # that call also ends if the run does
+                await is_first.wait()
+                is_first.clear()
+            for _ in range(SETTLE_ROUNDS):  # a busy loop may have spent the winner's head start on other tasks
+                await asyncio.sleep(0)
+            if not (wait := self._time_to_turn(call)):
+                return
+            await self._next_change(wait)
+
+    def _hold(self, call: Call, over_at: float, wake: Callable[[], object]) -> None:
+        with self._changed:
+            self._wakers[call] = wake
+            self._sleeping.discard(call)
+            self._turns.expect(call, over_at)
+            self._turns.hold(call, time.monotonic())
+
+    def _time_to_turn(self, call: Call) -> float:
+        """Return the seconds after which a held call should ask again, or 0 if it may return."""
+        with self._changed:
+            wait = 0 if self._ended else self._turns.take(call, time.monotonic(), branched=self._has_branches(), limit=self._time_to_spare())
+            if wait and self._failure is not None:  # the earlier call can no longer begin
+                raise self._failure
+            if wait and self._pause is not None:
+                raise self._paused(self._pause)
+            return wait
+
+    def _has_branches(self) -> bool:
+        return self._branched or len(self._under_way) > 1
+
+    def _is_stale(self, call: Call, over_at: float) -> bool:
+        """Report whether a call's outcome is newer than the list of steps, and a rival's signal may have come before it."""
+        with self._changed:
+            if call.kind == "signal":
+                return self._has_branches() and not self._turns.knows(call)
+            return over_at > self._read_at and any(other.kind == "signal" for other in self._under_way)
+
+    def _refresh(self, call: Call, over_at: float) -> None:
+        with self._reading, self._failing(call):
+            if self._is_stale(call, over_at):
+                self._read_steps()
+
+    def _time_to_wait(self, call: Call, waking: float, dropped: BaseException | None = None) -> float:
         """Return the seconds after which a sleep or a wait should ask again, or 0 if it is over. Pause the job once no branch can go on.
 
         A sleep that the handler has left behind ends its branch, with ``dropped`` if that is given. It does not pause the job.
@@ -398,6 +463,8 @@ class Steps:
             if self._pause is None:
                 if self._ended:
                     raise dropped or Paused(left, reason)
+                if call.kind == "signal" and self._turns.knows(call):
+                    return 0
                 if len(self._sleeping) < len(self._under_way):
                     return left
                 if (wait := min(left, self._grace_left())) > 0:
@@ -406,20 +473,32 @@ class Steps:
 
     def _grace_left(self) -> float:
         """Return how much longer an idle run waits for another step. The wait ends well before the job's timeout."""
-        left = self._changed_at + (BRANCH_GRACE if self._branched else LONE_GRACE) - time.monotonic()
-        limit = self._message.timeout_at
-        return min(left, limit.timestamp() - time.time() - BRANCH_GRACE) if limit else left
+        return min(self._changed_at + (BRANCH_GRACE if self._branched else LONE_GRACE) - time.monotonic(), self._time_to_spare())
 
-    def _read(self, call: _Call) -> Any:
+    def _time_to_spare(self) -> float:
+        """Return how long the run can wait for another branch without risking its timeout."""
+        limit = self._message.timeout_at
+        return limit.timestamp() - time.time() - BRANCH_GRACE if limit else math.inf
+
+    def _read(self, call: Call) -> Any:
         return self._load(call).pop(call.name, _NEW)
 
-    def _load(self, call: _Call) -> dict[str, Any]:
+    def _load(self, call: Call) -> dict[str, Any]:
         with self._reading, self._failing(call):
             if self._stored is None:
-                self._stored = self._store.read()
+                self._stored = {step["name"]: step["value"] for step in self._read_steps() if not step.get("signal")}
             return self._stored
 
-    def _put(self, call: _Call, value: Any, schema: Schema | None = None, cost: int | None = None) -> Any:
+    def _read_steps(self) -> list[dict[str, Any]]:
+        """Read the job's steps, and wake the waits that now have an outcome. The caller holds ``_reading``."""
+        self._read_at = self._store.now()
+        steps = self._store.read()
+        with self._changed:
+            self._turns.learn(steps)
+            self._changed.notify_all()
+        return steps
+
+    def _put(self, call: Call, value: Any, schema: Schema | None = None, cost: int | None = None) -> Any:
         with self._failing(call):
             if schema:
                 text = self._convert(call, partial(schema.write_result, name=f"{call} of {self._message!r}", reject_loss=True), value)
@@ -433,7 +512,7 @@ class Steps:
         return self._convert(call, schema.read, stored) if schema else stored
 
     @contextmanager
-    def _running(self, call: _Call) -> Iterator[None]:
+    def _running(self, call: Call) -> Iterator[None]:
         """Surround a step's function, to notice nested steps and its error."""
         self._worked = True
         token = _current.set((self, call))
@@ -455,7 +534,7 @@ class Steps:
                 self._error_beside_pause = error
 
     @contextmanager
-    def _failing(self, call: _Call) -> Iterator[None]:
+    def _failing(self, call: Call) -> Iterator[None]:
         """Have any exception fail the run, even if the handler catches it."""
         try:
             yield
@@ -513,14 +592,14 @@ class Steps:
             self._told_to_give_way = True
 
 
-def _step_cost(call: _Call, cost: object) -> int:
+def _step_cost(call: Call, cost: object) -> int:
     try:
         return whole_cost(cost)
     except ValueError as problem:
         raise ValueError(f"{call} has the invalid {problem}") from None
 
 
-def _wait_timeout(call: _Call, timeout: Duration) -> float:
+def _wait_timeout(call: Call, timeout: Duration) -> float:
     with suppress(OverflowError, TypeError, ValueError):
         if (length := seconds(timeout)) <= MAX_DELAY:
             return max(0, length)

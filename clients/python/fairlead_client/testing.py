@@ -380,9 +380,9 @@ class FakeAgent:
             return [self._history.view(record, payload="payload" in query, single="seq" in query or "id" in query) for record in found]
 
     def steps(self, token: str) -> List[Dict[str, Any]]:
-        """Return the stored steps of a running job."""
+        """Return the stored steps of a running job, and the outcomes of its waits."""
         with self.changed:
-            return [step for step in self._record_of(token).steps.view(values=True) if "signal" not in step]
+            return self._record_of(token).steps.view(values=True)
 
     def put_step(self, token: str, name: str, value: str, cost: Optional[int] = None) -> Any:
         """Store JSON text as a step of a running job, and return the value that counts."""
@@ -420,7 +420,7 @@ class FakeAgent:
     def skipped_seconds(self, job: Message) -> float:
         """Return how long the job's snoozes would have taken. The client's sleeps count that time as passed."""
         with self.changed:
-            return self._history.of(job).skipped_seconds
+            return self._history.of(job).steps.skipped_seconds
 
     def _record_of(self, token: str) -> Record:
         if token not in self.running:

@@ -20,6 +20,7 @@ class Schedules(unittest.TestCase):
             self.assertEqual((weekly.data, weekly.every), (b'{"n": 1}', ""))
             self.assertEqual((sync.name, sync.key, sync.dedup, sync.options), ("a/b", "42", "unfinished", {"fairlead-header-region": "eu"}))
             self.assertEqual([one.name for one in fl.schedules("reports", key=42)], ["a/b"])
+            self.assertEqual(list(fl.schedules("reports", key=None)), [])
             self.assertEqual([fl.unschedule("reports", "weekly", key=key) for key in ("", "a&b", "a&b")], [False, True, False])
             self.assertEqual(([one.name for one in fl.schedules("reports")], agent.waiting), (["a/b"], []))
 

@@ -180,14 +180,14 @@ def run_branches(message, entry)
       ended << Thread.current
     end
   end
-  (entry["race"] ? [ended.pop] : threads).each(&:join)
+  threads.index((entry["race"] ? [ended.pop] : threads).each(&:join).first)
 end
 
 def run_unnamed(message, entry)
   sleep(entry.fetch("plain_ms", 0) / 1000.0)
   message.progress = entry["progress"] if entry["progress"]
-  run_branches(message, entry) if entry["all"] || entry["race"]
-  return unless entry["checkpoint"]
+  first = run_branches(message, entry) if entry["all"] || entry["race"]
+  return (first if entry["winner"]) unless entry["checkpoint"]
 
   wait_to_give_way(message)
   raise Fairlead::Snooze, 0
@@ -284,6 +284,8 @@ def find(queue, id)
   end
 end
 
+def list(queue) = Fairlead.jobs(queue).each { |job| puts job.state }
+
 def list_locks(queue)
   Fairlead.jobs(queue).each { |job| puts "#{job.lock} #{job.lock_limit} #{job.held_back.to_h.fetch("holder", 0)}" }
 end
@@ -303,7 +305,7 @@ end
 def main(command, name, *rest)
   case command
   when "publish" then publish(name)
-  when "list" then Fairlead.jobs(name).each { |job| puts job.state }
+  when "list" then list(name)
   when "kind" then Fairlead.jobs(name, kind: rest.first).each { |job| puts job.kind }
   when "lock" then add_locked(name, rest.first)
   when "locks" then list_locks(name)

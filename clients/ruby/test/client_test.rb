@@ -30,6 +30,7 @@ module Promises
     listed = client.schedules("ids", key: 42).map { |one| one.to_h.values_at(:name, :key, :cron, :timezone, :every, :kind, :dedup, :last_error) }
 
     assert_equal [["a/b", "42", "0 8 1 1 *", "Europe/Berlin", nil, "report", "unfinished", nil]], listed
+    assert_empty client.schedules("ids", key: nil).to_a
     assert_equal "bad_request", assert_raises(Fairlead::Error) { client.schedule("ids", "s", every: "1h", id: "x") }.code
     assert_equal([false, true, false], [nil, 42, 42].map { |key| client.unschedule("ids", "a/b", key:) })
     assert_empty client.schedules("ids").to_a

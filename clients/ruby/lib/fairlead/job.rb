@@ -64,7 +64,9 @@ module Fairlead
 
     # Returns the parameters that limit a lookup or a list to a tenant. Nil, as from a user who has no tenant, must not match all.
     def self.tenant_filter(key)
-      ANY_TENANT.equal?(key) ? {} : filter(key: key.nil? ? "" : key)
+      return {} if ANY_TENANT.equal?(key)
+
+      filter(key: key.nil? ? "" : key)
     end
 
     # Runs a lookup. If that finds no job and has not searched the tenants, its error says so.

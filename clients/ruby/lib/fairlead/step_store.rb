@@ -3,6 +3,7 @@
 require "time"
 require_relative "duration"
 require_relative "engine/pause"
+require_relative "job"
 require_relative "pool"
 require_relative "waking"
 
@@ -24,15 +25,16 @@ module Fairlead
 
     def now = Time.now
 
-    # Returns the stored values by name, or raises Error. An answer that may be incomplete is never taken for the whole.
+    # Returns each stored Step and outcome, the oldest first, or raises Error. An answer that may be incomplete is never taken for the whole.
     def read(message)
       answer = call(message, "GET", "steps", "", { "Fairlead-Signals" => "true" })
-      answer.body.each_line.with_object({}) do |line, steps|
+      answer.body.each_line.map do |line|
         step = Answer.parse(line)
         name, value = step.fetch_values("name", "value")
-        (step["signal"] ? @outcomes : steps)[name] = value
+        @outcomes[name] = value if step["signal"]
+        Step.new(**Job.known(Step, step))
       end
-    rescue JSON::ParserError, KeyError, NoMethodError => e
+    rescue JSON::ParserError, KeyError, NoMethodError, ArgumentError => e
       raise Error.new("bad_answer", "the agent's list of steps is not valid: #{e.message[0, 200]}")
     end
 

@@ -4,6 +4,8 @@ require "monitor"
 require_relative "draft"
 require_relative "errors"
 require_relative "report"
+require_relative "step_blocking"
+require_relative "turns"
 require_relative "waking"
 
 module Fairlead
@@ -12,18 +14,19 @@ module Fairlead
   # A pause or a fault interrupts the run: every later step raises it again, and #enforce raises it whatever the handler does. A fault
   # is an error that fails the attempt or rejects the job. It wins over a pause.
   class Steps
+    include Blocking
+
     MAX_NAME = 128 # bytes
     MAX_VALUE = 256 << 10 # bytes of JSON
     POLL = 0.1 # seconds between checks, while other steps are awaited
-    # The client cannot see what a thread or fiber does between its steps. It assumes that no branch of the handler can go on once no
-    # step has been under way for a grace period.
-    BRANCH_GRACE = 1.0 # seconds, if the handler is known to have several branches
-    LONE_GRACE = 0.02 # otherwise; it lets a branch that has just been started reach its first step
     ENCLOSING = :fairlead_step
 
     # A step that has begun and not ended. A blocking step runs outside a fiber scheduler, so it has its thread to itself.
     # +pause+ is set for a sleep or a wait that is blocked on other branches.
-    Running = Struct.new(:name, :thread, :blocking, :pause)
+    Running = Struct.new(:kind, :name, :thread, :blocking, :pause) do
+      def call = [kind, name]
+      def new_turn = Turns::Turn.new(call, Fiber.current, Duration.now)
+    end
 
     # +kind+ is "sleep", "signal", "budget", "give_way" or "stopping". Only the first two have another +wake_at+ than AT_ONCE.
     Pause = Struct.new(:wake_at, :kind, :reason)
@@ -37,9 +40,11 @@ module Fairlead
       @message = message
       @store = store
       @reading = Mutex.new
+      @read_at = AT_ONCE # when the latest read of the steps began
       @lock = Monitor.new # guards what follows
       @changed = @lock.new_cond
       @names = {}
+      @turns = Turns.new
       @errors = [] # what the blocks of steps have raised
       @running = {}.compare_by_identity
       @worker = @earlier = @fault = @pause = nil
@@ -72,8 +77,11 @@ module Fairlead
     # the present time, and returns the waking time.
     def sleep(name, &choose)
       track(name) do |step|
+        turn = step.new_turn
         wake_at = waking_time(step.name, stored.fetch(step.name) { save(step.name, new_waking_time(step.name, choose)) })
+        @lock.synchronize { @turns.expect(step.call, wake_at) }
         wait_for_branches(step, Pause.new(wake_at, "sleep", "sleeping in step #{step.name.inspect}")) if wake_at > @store.now
+        await_turn(turn, wake_at)
       end
       nil
     end
@@ -81,11 +89,13 @@ module Fairlead
     # Returns the value of the signal with this name, or nil after the timeout. Until then, it pauses the job.
     def wait_for(name, timeout)
       track(name, "signal") do |step|
+        turn = step.new_turn
         stored # the store reads the decided waits with the steps
         reason = "waiting for the signal #{step.name.inspect}"
         while (outcome = or_fault("#{reason} failed") { @store.wait(@message, step.name, Waking.timeout(timeout)) }).is_a?(Time)
           wait_for_branches(step, Pause.new(outcome, "signal", reason))
         end
+        await_turn(turn, @store.now)
         outcome
       end
     end
@@ -115,7 +125,7 @@ module Fairlead
     def paused? = @fault.nil? && !@pause.nil?
 
     # Returns the values that were stored before this run, by name. The first call reads them, and raises Error if it cannot.
-    def earlier = @reading.synchronize { @earlier ||= @store.read(@message) }
+    def earlier = @reading.synchronize { @earlier ||= read_steps.reject(&:signal).to_h { |step| [step.name, step.value] } }
 
     # Stores a framework's own checkpoint as a step, and has the job snoozed when its handler ends. If it raises Error, the run goes on.
     def give_way_with(name, json)
@@ -170,7 +180,7 @@ module Fairlead
     end
 
     def start(given, kind)
-      step = Running.new(valid_name(given, kind), Thread.current, Fiber.current_scheduler.nil?)
+      step = Running.new(kind, valid_name(given, kind), Thread.current, Fiber.current_scheduler.nil?)
       @lock.synchronize do
         raise interruption if interrupted?
         raise Error.new("handler_ended", "#{kind} #{step.name.inspect} cannot begin, because the job's handler has ended") if left_behind?
@@ -186,7 +196,10 @@ module Fairlead
     def finish(step)
       @lock.synchronize do
         @changed_at = Duration.now
-        @changed.broadcast if @running.delete(step)
+        next unless @running.delete(step)
+
+        @turns.leave(step.call) if @names[step.call] # otherwise the name may be used again
+        @changed.broadcast
       end
     end
 
@@ -276,40 +289,10 @@ module Fairlead
       fault(Error.new("bad_step", "step #{name.inspect} has a stored value that is not a waking time: give the sleep another name"))
     end
 
-    # Blocks a sleep or a wait while other branches can go on, and then pauses the job. It returns if its time comes while a step is under way.
-    # A sleep that the handler has left behind ends its branch, but does not pause the job.
-    #
-    # It polls, because Ruby 3.1 raises ThreadError if Async stops a task that waits for a condition variable.
-    def wait_for_branches(step, own)
-      @lock.synchronize do
-        step.pause = own
-        @changed_at = Duration.now
-      end
-      while (wait = @lock.synchronize { time_to_wait(step.pause) }).positive?
-        Kernel.sleep([wait, POLL].min)
-      end
-      @lock.synchronize { step.pause = nil }
-    end
-
-    # Returns how long a sleep may still wait in place, or raises its pause. The caller holds the lock.
-    def time_to_wait(own)
-      unless interrupted?
-        raise signal(own) if left_behind?
-
-        left = own.wake_at - @store.now
-        return left if @running.each_key.any? { |other| !other.pause && awaitable?(other) }
-
-        wait = [left, grace_left].min
-        return wait if wait.positive?
-      end
-      pause(*@running.each_key.filter_map(&:pause))
-      raise interruption
-    end
-
-    # How much longer an idle run waits for another step. The wait ends well before the job's timeout.
-    def grace_left
-      left = @changed_at + (@branched ? BRANCH_GRACE : LONE_GRACE) - Duration.now
-      @message.timeout_at ? [left, @message.timeout_at - Time.now - BRANCH_GRACE].min : left
+    # Returns the job's steps, and records their outcomes. The caller holds @reading.
+    def read_steps
+      @read_at = @store.now
+      @store.read(@message).tap { |steps| @lock.synchronize { @turns.learn(steps) } }
     end
 
     # Records an error and raises it. The first fault counts, but a rejection replaces a mere failure.

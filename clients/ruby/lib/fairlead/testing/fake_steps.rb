@@ -36,7 +36,7 @@ module Fairlead
         @skipped += seconds
       end
 
-      def read(_message) = list(payload: true).reject(&:signal).to_h { |step| [step.name, step.value] }
+      def read(_message) = list(payload: true)
 
       def write(message, name, json, cost = nil)
         raise Error.new(message.revoked_reason, "the job is revoked", status: 409) if message&.revoked?

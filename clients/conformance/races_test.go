@@ -1,0 +1,106 @@
+package conformance
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/client"
+	"github.com/fairlead/fairlead/internal/longtest"
+)
+
+func TestRaces(t *testing.T) {
+	longtest.Only(t)
+	t.Parallel()
+	runCases(t, []testCase{
+		{name: "races: the earlier signal wins", queue: withSteps + twoAttempts, run: raceOfSignals},
+		{name: "races: signals arrive during a run", queue: withSteps + twoAttempts, run: raceWithinARun},
+		{name: "races: a sleep against a wait", queue: withSteps + twoAttempts, run: raceOfSleepAndWait},
+		{name: "races: any order can be gathered", queue: withSteps + twoAttempts, run: gatherSignals},
+	})
+}
+
+// The order comes from the list of steps, and the tenant from a filter, which that agent has too.
+func TestAnAgentOf130NeedsNoUpgradeForRacesAndLookups(t *testing.T) {
+	longtest.Only(t)
+	t.Parallel()
+	runCases(t, []testCase{
+		{name: "races: with an agent of 1.3.0", queue: withSteps + twoAttempts, run: raceWithinARun},
+		{name: "no key, with an agent of 1.3.0", queue: ", fair_share: true, history: 1h", run: lookupsWithoutKey},
+	}, released(t, "402e2d92"))
+}
+
+// failOnce makes a job run again, so that its output comes from a run in which all outcomes are stored.
+const failOnce = `{"name":"flaky","fail":true}`
+
+func waitEntry(name string) string { return fmt.Sprintf(`{"name":%q,"timeout_ms":604800000}`, name) }
+
+func sendEntry(name, id string) string {
+	return fmt.Sprintf(`{"name":%q,"to":%q,"value":%[1]q}`, name, id)
+}
+
+// raceEntry returns a race of two branches, whose result is the index of the winner.
+func raceEntry(first, second string) string {
+	return `{"winner":true,"race":[[` + first + `],[` + second + `]]}`
+}
+
+// sendInOrder has one job send signals. A worker with one slot cannot resume their recipient in between.
+func (s *scene) sendInOrder(id string, names ...string) {
+	s.Helper()
+	var entries []string
+	for _, name := range names {
+		entries = append(entries, sendEntry(name, id))
+	}
+	s.putSteps(client.Message{}, entries...)
+}
+
+func raceOfSignals(s *scene) {
+	s.worker(1)
+	plain := raceEntry(waitEntry("approve"), waitEntry("reject"))
+	for i, c := range []struct {
+		entries, signals []string
+		output           string
+	}{
+		{[]string{plain}, []string{"reject", "approve"}, `[1]`},
+		{[]string{plain, failOnce}, []string{"approve", "reject"}, `[0,null]`},
+		{[]string{raceEntry(waitEntry("approve"), `{"name":"note"},`+waitEntry("reject"))}, []string{"reject", "approve"}, `[1]`},
+		{[]string{waitEntry("ready"), plain}, []string{"reject", "approve", "ready"}, `["ready",1]`},
+	} {
+		id := fmt.Sprint("d", i)
+		seq := s.putSteps(client.Message{ID: id}, c.entries...)
+		s.paused(seq, api.PauseSignal)
+		s.sendInOrder(id, c.signals...)
+		s.expectOutput(seq, c.output)
+	}
+}
+
+// The run has read its steps before either signal is stored.
+func raceWithinARun(s *scene) {
+	s.worker(1)
+	seq := s.putSteps(client.Message{ID: "d17"}, `{"name":"prepare"}`, sendEntry("reject", "d17"), sendEntry("approve", "d17"),
+		raceEntry(waitEntry("approve"), waitEntry("reject")))
+	s.expectOutput(seq, `[null,false,false,1]`)
+}
+
+func raceOfSleepAndWait(s *scene) {
+	s.worker(1)
+	const deadline = `{"name":"deadline","sleep_ms":50}`
+	seq := s.putSteps(client.Message{ID: "late"}, raceEntry(waitEntry("answer"), deadline), `{"name":"decided"}`, waitEntry("go"))
+	s.jobWhen(seq, "the sleep has won", func(job *api.Job) bool { return job.Paused != "" && len(job.Steps) == 2 })
+	s.sendInOrder("late", "answer", "go")
+	s.expectOutput(seq, `[1,null,"go"]`)
+
+	// The last run finds the deadline over as well.
+	seq = s.putSteps(client.Message{ID: "early"}, sendEntry("answer", "early"), raceEntry(deadline, waitEntry("answer")), `{"plain_ms":100}`, failOnce)
+	s.expectOutput(seq, `[true,1,null,null]`)
+}
+
+// A handler need not wait in the order of its signals, nor for all of them.
+func gatherSignals(s *scene) {
+	s.worker(1)
+	all := fmt.Sprintf(`{"all":[[%s],[%s],[%s,%s]]}`, waitEntry("c"), waitEntry("d"), waitEntry("e"), waitEntry("f"))
+	seq := s.putSteps(client.Message{ID: "d17"}, waitEntry("a"), waitEntry("b"), all)
+	s.paused(seq, api.PauseSignal)
+	s.sendInOrder("d17", "unwanted", "f", "e", "d", "c", "b", "a")
+	s.expectOutput(seq, `["a","b",null]`)
+}
