@@ -98,7 +98,7 @@ func TestALossIsReportedForADay(t *testing.T) {
 		w.Observe(buckets["new"])
 		time.Sleep(24*time.Hour - 1)
 		before := hasLoss(w)
-		if time.Sleep(1); !before || hasLoss(w) {
+		if time.Sleep(time.Nanosecond); !before || hasLoss(w) {
 			t.Errorf("the loss is %v just before a day has passed, and then %v", before, hasLoss(w))
 		}
 	})
