@@ -45,7 +45,7 @@ queues: [{name: q, history: 1h, steps: true, limits: {max_schedules_per_key: 5}}
 	}
 	harness.Equal(t, "the warnings", fmt.Sprint(a.OtherWarnings()), "[]")
 	for line := range strings.Lines(a.Stderr.String()) {
-		if strings.Contains(line, "[WARN]") && !strings.Contains(line, "starting before everything is set up") { // as on a busy machine
+		if strings.Contains(line, "[WARN]") {
 			t.Errorf("a healthy first start logs %s", line)
 		}
 	}
