@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/agent/delivery"
-	"github.com/fairlead/fairlead/agent/internal/member/delivered"
+	"github.com/fairlead/fairlead/agent/internal/delivered"
 	"github.com/fairlead/fairlead/agent/leader"
 	"github.com/fairlead/fairlead/agent/queue"
 	"github.com/fairlead/fairlead/config"
