@@ -159,18 +159,22 @@ func TestAYearsWorstOutageWarnsOfMemoryInTime(t *testing.T) {
 	t.Logf("%d hours later, the peak is %d MiB", hoursToReact, a.peakMiB)
 }
 
-func TestTheFailedJobsOfAStormFitIntoTheChartsMemory(t *testing.T) {
+// Without tenants, the jobs fit into the memory that the chart requests. With a key for each user, they fit into its limit.
+func TestAYearsWorstStormFitsIntoTheChartsMemory(t *testing.T) {
 	harness.BenchmarkOnly(t)
-	const chartRequestMiB = 256
-	a := startOrdinaryApp(t, appShapes[0], fileFromInit(t), 1)
-	a.handlers["bad"] = die
-	a.publish(125_000, "bad", "")
-	a.finish("bad")
-	a.wantFullSpeed("medium")
-	waiting := a.agent.Queue("q").FailedWaiting
-	a.measureMemory()
-	if t.Logf("%d failed jobs wait, and the peak is %d MiB", waiting, a.peakMiB); waiting < 90_000 || a.peakMiB > chartRequestMiB {
-		t.Fail()
+	for shape, limitMiB := range map[int]int{0: 256, 2: 512} {
+		t.Run(appShapes[shape].name, func(t *testing.T) {
+			a := startOrdinaryApp(t, appShapes[shape], fileFromInit(t), 1)
+			a.handlers["bad"] = die
+			a.publish(155_000, "bad", "")
+			a.finish("bad")
+			a.wantFullSpeed("medium")
+			waiting := a.agent.Queue("q").FailedWaiting
+			a.measureMemory()
+			if t.Logf("%d failed jobs wait, and the peak is %d MiB", waiting, a.peakMiB); waiting < 94_000 || a.peakMiB > limitMiB {
+				t.Fail()
+			}
+		})
 	}
 }
 
