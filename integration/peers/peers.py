@@ -20,11 +20,11 @@ import compare  # of examples/celery
 
 HERE = Path(__file__).resolve().parent
 CELERY_PROCESSES = 4
-DURABILITY = {False: "defaults", True: "disk"}
+DURABILITY = {False: "no sync", True: "disk"}
 LEGEND = """\
 | durability | Fairlead, with its embedded NATS server | Redis |
 | --- | --- | --- |
-| defaults | writes each job to a file before it confirms, and syncs every 2 minutes | confirms from memory, and saves a snapshot every 1 to 60 minutes |
+| no sync | writes each job to a file before it confirms, and syncs every 2 minutes | confirms from memory, and saves a snapshot every 1 to 60 minutes |
 | disk | syncs before it confirms (`sync_interval: always`) | syncs before it confirms (`appendfsync always`) |"""
 
 

@@ -52,14 +52,14 @@ func TestTheTableHasEveryCaseOnBothSides(t *testing.T) {
 		got = append(got, row[1])
 	}
 	want := []string{
-		"Node | BullMQ | publish one after another | defaults | 50",
-		"Node | BullMQ | publish in batches of 1,000 | defaults | 150",
-		"Node | BullMQ | work, 10 handlers | defaults | 200",
+		"Node | BullMQ | publish one after another | no sync | 50",
+		"Node | BullMQ | publish in batches of 1,000 | no sync | 150",
+		"Node | BullMQ | work, 10 handlers | no sync | 200",
 		"Node | BullMQ | publish one after another | disk | 50",
 		"Node | BullMQ | publish in batches of 1,000 | disk | 150",
 		"Node | BullMQ | work, 10 handlers | disk | 200",
-		"Python | Celery | `delay()` one after another | defaults | 20",
-		"Python | Celery | work, 4 processes | defaults | 20",
+		"Python | Celery | `delay()` one after another | no sync | 20",
+		"Python | Celery | work, 4 processes | no sync | 20",
 		"Python | Celery | `delay()` one after another | disk | 20",
 		"Python | Celery | work, 4 processes | disk | 20",
 	}
