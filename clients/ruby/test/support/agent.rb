@@ -75,7 +75,8 @@ class Agent
   def configure(queues)
     @queues = queues
     listen = { socket:, probes_http: "", dashboard_http: "" }
-    settings = { nats: @nats || { embedded: { store_dir: "#{@folder}/data", sync_interval: "2m" } }, listen:, queues: queues.map { |name, more| { name:, **more } } }
+    nats = @nats || { embedded: { store_dir: "#{@folder}/data", sync_interval: "2m" } }
+    settings = { nats:, listen:, queues: queues.map { |name, more| { name:, **more } } }
     File.write("#{@folder}/fairlead.yaml", JSON.generate(settings.merge(agent: { drain_timeout: "100ms" })))
   end
 
