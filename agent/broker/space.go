@@ -8,8 +8,11 @@ import (
 
 // AdmitJob returns an error that wraps [wire.ErrStoreFull] if the embedded server's disk is too full for a new job or
 // event. The refusal counts for each of the given queues. What a running job publishes is always admitted, because the
-// job frees its space only when it ends. AdmitJob does not block.
+// job frees its space only when it ends. For an external server, it returns the error of c.Refusal. AdmitJob does not block.
 func (c *Client) AdmitJob(p *Publication, queues ...string) error {
+	if c.server == nil && c.Refusal != nil {
+		return c.Refusal()
+	}
 	if c.server == nil || p.FromHandler {
 		return nil
 	}

@@ -109,6 +109,9 @@ func TestAnAgentMeasuresAgainAtEachReconnect(t *testing.T) {
 		status, body, _ := harness.Probe(s.Probes, "/readyz")
 		return status == 503 && strings.Contains(body, refusal) && a.HasWarning(refusal)
 	})
+	if _, err := a.TryPublish("q", "x"); err == nil || err.Code != api.CodeBroker || !strings.Contains(err.Message, refusal) {
+		t.Errorf("a publish to the refused server gets %v", err)
+	}
 
 	server.Restart(func() { server.Binary, server.Flags = program, flags })
 	harness.Equal(t, "the risk", atRisk(a), api.RiskNothing)

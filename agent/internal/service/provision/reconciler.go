@@ -1,6 +1,7 @@
 package provision
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -199,10 +200,8 @@ func (r *Reconciler) retry(what string, step func(context.Context) error) bool {
 func (r *Reconciler) join(ctx context.Context) error {
 	err := r.ensureBucket(ctx)
 	r.storeChecked = r.node.Client.Connected() && r.checkStore(ctx) // an empty NATS may be why the bucket cannot be created
-	if err != nil {
-		return err
-	}
-	if err := r.checkSyncs(ctx, nil); err != nil { // before this agent's definitions can take effect
+	// The check precedes this agent's definitions. Publishes wait for it, even if the bucket cannot be set up.
+	if err = cmp.Or(err, r.checkSyncs(ctx, nil)); err != nil {
 		return err
 	}
 	r.node.Client.Bucket().Start()

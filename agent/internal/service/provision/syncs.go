@@ -21,6 +21,7 @@ const remeasureInterval = time.Minute
 type syncCheck struct {
 	connectedAtStart bool         // set by Start
 	result           atomic.Int32 // a streams.Syncs
+	checked          atomic.Bool  // the server was measured once, or needs no measurement
 
 	// These describe the last measurement. Only the reconciler's main goroutine uses them.
 	at         time.Time // zero before the first
@@ -41,12 +42,27 @@ func (r *Reconciler) SyncProblem() error {
 	return nil
 }
 
+// PublishRefusal returns an error that wraps [wire.ErrUnavailable] while the agent refuses the server, or has yet to
+// measure it. Without it, an agent that is not ready would still confirm jobs. It does not block.
+func (r *Reconciler) PublishRefusal() error {
+	switch {
+	case node.IsClosed(r.ready) || r.node.Settings().NATS.AllowUnsynced || !r.node.Client.Connected():
+		return nil
+	case r.SyncProblem() != nil:
+		return wire.Explain(wire.ErrUnavailable, "%s", streams.ErrUnsynced)
+	case !r.syncs.checked.Load():
+		return wire.Explain(wire.ErrUnavailable, "the agent is still checking that NATS syncs its writes: try again in a moment")
+	}
+	return nil
+}
+
 // checkSyncs measures an external server if that is due, and returns an error if the agent must not begin to serve.
 // A refusal is fatal if NATS was reachable at the start, because somebody may then be waiting for the result. An agent
 // that already serves only logs it. added lists the queues that are about to be created.
 func (r *Reconciler) checkSyncs(ctx context.Context, added []config.Queue) error {
 	server := r.node.Settings().NATS
 	if server.Embedded != nil || !slices.ContainsFunc(r.node.Group.Definitions(), config.Queue.IsOnDisk) {
+		r.syncs.checked.Store(true)
 		return nil
 	}
 	serves := node.IsClosed(r.ready)
@@ -57,6 +73,7 @@ func (r *Reconciler) checkSyncs(ctx context.Context, added []config.Queue) error
 			return err
 		}
 	}
+	r.syncs.checked.Store(true)
 	refusal := r.SyncProblem()
 	switch {
 	case refusal == nil:
