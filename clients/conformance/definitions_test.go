@@ -103,7 +103,7 @@ func TestAGoBatchHasTheOptionsOfAPublish(t *testing.T) {
 		}
 		var stored [2]api.Job
 		for i, queue := range []string{"single", "batch"} {
-			job, err := a.app.JobWithPayload(t.Context(), queue, client.JobRef{ID: options.ID})
+			job, err := a.app.JobWithPayload(t.Context(), queue, client.JobRef{ID: options.ID, Key: &options.Key})
 			if err != nil {
 				t.Fatal(err)
 			}

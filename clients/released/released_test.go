@@ -172,7 +172,7 @@ func (s *suite) run(dir, program string, args ...string) (string, error) {
 	if cmd.Err != nil {
 		unavailable(s.T, cmd.Err)
 	}
-	cmd.Dir, cmd.Env = dir, append(os.Environ(), "PYTHONPATH=.", "PYTHONDONTWRITEBYTECODE=1", "LONG_TESTS=", testbinary.NoExtraCertificates)
+	cmd.Dir, cmd.Env = dir, append(os.Environ(), "PYTHONPATH=.", "PYTHONDONTWRITEBYTECODE=1", "LONG_TESTS=", testbinary.NoExtraCertificates, testbinary.AllowUnsynced)
 	cmd.Env = append(cmd.Env, s.env...)
 	out, err := cmd.CombinedOutput()
 	return string(out), err

@@ -22,6 +22,7 @@ var (
 	only060       = []string{"85292a10"}
 	before090     = releases[:7]
 	only070And080 = releases[5:7]
+	from070To130  = releases[5:12]
 )
 
 var repairs = []repair{
@@ -75,6 +76,10 @@ var repairs = []repair{
 	{only060, "python/tests/test_steps.py", "await cancelled.wait()", "started.set(); await cancelled.wait()"},
 	{only060, "python/tests/test_steps.py", `group.create_task(message.sleep("rest", 60))`,
 		`await started.wait(); await message.step("a", int); group.create_task(message.step("b", int))`},
+	// A lookup without a key finds only a job without a tenant.
+	{from070To130, "python/tests/test_pipelines.py", `found = job("docs", id="a")`, `found = job("docs", id="a", key="acme")`},
+	{from070To130, "python/tests/test_pipelines.py", `job("docs", id="a").steps`, `job("docs", id="a", key="acme").steps`},
+	{from070To130, "python/tests/test_pipelines.py", `review.result(id=name)`, `review.result(id=name, key="acme")`},
 }
 
 // mend applies a release's repairs to its tree.

@@ -8,7 +8,7 @@ import unittest
 from harness import Case, backend
 from shop import tasks
 
-from fairlead_client import job
+from fairlead_client import ANY_TENANT, job
 
 
 @unittest.skipUnless(os.environ.get("LONG_TESTS"), "set LONG_TESTS=1")
@@ -18,7 +18,7 @@ class TestExtensions(Case):
         self.worker(SENTRY=True)
         self.finished(tasks.fail.enqueue("value"))
         children = self.finished(tasks.parent.enqueue(account="acme")).return_value
-        self.assertEqual([job("default", id=child).key for child in children], ["acme", "other"])
+        self.assertEqual([job("default", id=child, key=ANY_TENANT).key for child in children], ["acme", "other"])
         self.assertEqual(self.notes("sentry"), [["no such order"]])
 
     def test_crontask_enqueues_on_a_schedule(self):
