@@ -223,8 +223,6 @@ func (a *app) setBenchWorkers(o *bench.Options, baseline, baselineWorker string)
 func (a *app) benchWorker(path string, leadingArgs ...string) bench.Worker {
 	return func(ctx context.Context, args []string, in io.Reader, out io.Writer) error {
 		command := exec.CommandContext(ctx, path, slices.Concat(leadingArgs, args)...)
-		// A benchmark's jobs may be lost. The variable works for a baseline that does not know the setting.
-		command.Env = append(os.Environ(), "FAIRLEAD_ALLOW_UNSYNCED=1")
 		command.Stdin, command.Stdout, command.Stderr, command.SysProcAttr = in, out, a.stderr, worker.ProcAttr()
 		return command.Run()
 	}
@@ -235,6 +233,8 @@ func (a *app) benchWorker(path string, leadingArgs ...string) bench.Worker {
 func (a *app) processStarter(path string, leadingArgs ...string) func(args ...string) (stop func(), err error) {
 	return func(args ...string) (func(), error) {
 		command := exec.Command(path, slices.Concat(leadingArgs, args)...)
+		// A benchmark's jobs may be lost. The variable works for a baseline that does not know the setting.
+		command.Env = append(os.Environ(), "FAIRLEAD_ALLOW_UNSYNCED=1")
 		command.Stderr, command.SysProcAttr = a.stderr, worker.ProcAttr()
 		if err := command.Start(); err != nil {
 			return nil, err
