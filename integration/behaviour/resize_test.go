@@ -43,7 +43,7 @@ func (q *resizedQueue) deploy(settings string) {
 		q.Stop()
 	}
 	q.revision++
-	if q.replicas > 1 {
+	if q.replicas > 0 {
 		if !strings.Contains(settings, "storage: {") {
 			settings += ", storage: {}"
 		}
