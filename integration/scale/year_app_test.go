@@ -54,7 +54,7 @@ func scaledQueues(file string, names []string, scale int) string {
 	queue = sizeSetting.ReplaceAllStringFunc(queue, func(setting string) string {
 		parts := sizeSetting.FindStringSubmatch(setting)
 		size, _ := strconv.Atoi(parts[1])
-		return fmt.Sprint("bytes: ", size<<map[string]int{"M": 20, "G": 30}[parts[2]]/scale)
+		return fmt.Sprint("bytes: ", max(size<<map[string]int{"M": 20, "G": 30}[parts[2]]/scale, 1<<20)) // the least valid size
 	})
 	text := "queues:\n"
 	for _, name := range names {
