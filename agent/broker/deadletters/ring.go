@@ -88,11 +88,8 @@ func (w *letterWrite) dropOwn(meter *shares.Meter) error {
 	return err
 }
 
-// storeInRing stores the dead letter. If the stream is full, it drops the oldest ones until the new one fits. It blocks.
-func (w *letterWrite) storeInRing() error {
-	if err := w.storeAndWait(); !errors.Is(err, wire.ErrQueueFull) {
-		return err
-	}
+// storeInFullRing drops the stream's oldest dead letters until the new one fits, and stores it. It blocks.
+func (w *letterWrite) storeInFullRing() error {
 	defer w.ring().lock()()
 	for drops := 0; ; drops++ {
 		refusal := w.storeAndWait()

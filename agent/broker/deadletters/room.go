@@ -77,8 +77,11 @@ func (w *letterWrite) admit() (shares.Permit, error) {
 func (w *letterWrite) store(permit shares.Permit, done func(error)) {
 	if w.isRing() {
 		go func() {
-			err := w.storeInRing()
-			permit.Done()
+			err := w.storeAndWait()
+			permit.Done() // before the ring's turn, whose holder may wait for the tenant's permits
+			if errors.Is(err, wire.ErrQueueFull) {
+				err = w.storeInFullRing()
+			}
 			done(err)
 		}()
 		return
