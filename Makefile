@@ -40,7 +40,7 @@ short: ## the quick tests outside integration/
 	$(GO_TEST) -short $$(go list ./... | grep -v /integration)
 
 race: ## the race detector
-	$(GO_TEST) -race -short $$(go list ./... | grep -E '/(agent|client)(/|$$)')
+	$(GO_TEST) -race -short $$(go list ./... | grep -E '/fairlead/(agent|client|internal)(/|$$)')
 
 fuzz: ## every fuzz target for 30 seconds
 	./.ci/fuzz 30s

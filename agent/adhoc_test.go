@@ -10,11 +10,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/fairlead/fairlead/agent/broker"
-	"github.com/fairlead/fairlead/agent/capsule"
-	"github.com/fairlead/fairlead/agent/internal/service/node"
 	"github.com/fairlead/fairlead/config"
-	"github.com/fairlead/fairlead/internal/bubble"
+	"github.com/fairlead/fairlead/internal/apps/capsule"
+	"github.com/fairlead/fairlead/internal/broker"
+	"github.com/fairlead/fairlead/internal/service/node"
+	"github.com/fairlead/fairlead/internal/testkit/bubble"
 )
 
 // startWithQueues runs an agent with the queues q0 to q6. The first one has a single active consumer.

@@ -8,7 +8,7 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/client"
 	"github.com/fairlead/fairlead/config"
-	"github.com/fairlead/fairlead/internal/bubble"
+	"github.com/fairlead/fairlead/internal/testkit/bubble"
 )
 
 // A queue loses its single active consumer by a reload while the app works on a message: the app settles it all the same, however

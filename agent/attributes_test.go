@@ -12,7 +12,7 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/client"
 	"github.com/fairlead/fairlead/config"
-	"github.com/fairlead/fairlead/internal/bubble"
+	"github.com/fairlead/fairlead/internal/testkit/bubble"
 )
 
 // attributeRow names an attribute and a value for it.

@@ -7,12 +7,12 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/fairlead/fairlead/agent/broker/embedded"
-	"github.com/fairlead/fairlead/agent/broker/wire"
-	"github.com/fairlead/fairlead/agent/internal/backup"
-	"github.com/fairlead/fairlead/agent/internal/service/store"
 	"github.com/fairlead/fairlead/config"
-	"github.com/fairlead/fairlead/internal/shareddisk"
+	"github.com/fairlead/fairlead/internal/base/shareddisk"
+	"github.com/fairlead/fairlead/internal/nats/embedded"
+	"github.com/fairlead/fairlead/internal/nats/wire"
+	"github.com/fairlead/fairlead/internal/records/backup"
+	"github.com/fairlead/fairlead/internal/service/store"
 )
 
 // BackupSummary says when a backup began, and how many streams and messages it holds.

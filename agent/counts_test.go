@@ -6,7 +6,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/client"
-	"github.com/fairlead/fairlead/internal/bubble"
+	"github.com/fairlead/fairlead/internal/testkit/bubble"
 )
 
 // Who looks at a queue while NATS is away is told so, and not that nothing waits.

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/fairlead/fairlead/internal/memnet"
+	"github.com/fairlead/fairlead/internal/base/memnet"
 )
 
 // roundTrip is the time that a request and its answer travel on a distantHost.

@@ -8,8 +8,8 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/client"
 	"github.com/fairlead/fairlead/config"
-	"github.com/fairlead/fairlead/internal/bubble"
-	"github.com/fairlead/fairlead/internal/longtest"
+	"github.com/fairlead/fairlead/internal/testkit/bubble"
+	"github.com/fairlead/fairlead/internal/testkit/longtest"
 )
 
 // A drain is over only when nothing is on its way to an app any more: an app that gets something while the agent begins to

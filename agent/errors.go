@@ -3,7 +3,7 @@ package agent
 import (
 	"errors"
 
-	"github.com/fairlead/fairlead/agent/broker/streams"
+	"github.com/fairlead/fairlead/internal/nats/streams"
 )
 
 var (

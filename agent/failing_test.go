@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/client"
-	"github.com/fairlead/fairlead/internal/bubble"
-	"github.com/fairlead/fairlead/internal/longtest"
+	"github.com/fairlead/fairlead/internal/testkit/bubble"
+	"github.com/fairlead/fairlead/internal/testkit/longtest"
 )
 
 // Two agents whose apps both die with what they get, again and again: neither gives way to the other, and back again when it sees that

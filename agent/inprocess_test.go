@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"github.com/fairlead/fairlead/client"
-	"github.com/fairlead/fairlead/internal/bubble"
-	"github.com/fairlead/fairlead/internal/memnet"
+	"github.com/fairlead/fairlead/internal/base/memnet"
+	"github.com/fairlead/fairlead/internal/testkit/bubble"
 )
 
 // memoryHost implements InProcess for a test in virtual time.

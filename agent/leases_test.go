@@ -6,9 +6,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/fairlead/fairlead/agent/internal/service/node"
 	"github.com/fairlead/fairlead/config"
-	"github.com/fairlead/fairlead/internal/bubble"
+	"github.com/fairlead/fairlead/internal/service/node"
+	"github.com/fairlead/fairlead/internal/testkit/bubble"
 )
 
 // startAgent starts an agent of its own server, with these queues' definitions changed, and stops it in the end.

@@ -14,10 +14,10 @@ import (
 	natsserver "github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/fairlead/fairlead/agent/broker"
 	"github.com/fairlead/fairlead/config"
-	"github.com/fairlead/fairlead/internal/bubble"
-	"github.com/fairlead/fairlead/internal/longtest"
+	"github.com/fairlead/fairlead/internal/broker"
+	"github.com/fairlead/fairlead/internal/testkit/bubble"
+	"github.com/fairlead/fairlead/internal/testkit/longtest"
 )
 
 // manyQueues returns a configuration with the queues q0, q1 and so on. Each gets the same extra settings.

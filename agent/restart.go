@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/fairlead/fairlead/agent/broker"
 	"github.com/fairlead/fairlead/config"
+	"github.com/fairlead/fairlead/internal/broker"
 )
 
 // This file decides what a stop does with running jobs. The rule is that a job whose worker goes on runs once, and that a

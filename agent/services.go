@@ -4,16 +4,16 @@ import (
 	"context"
 
 	"github.com/fairlead/fairlead/agent/api"
-	"github.com/fairlead/fairlead/agent/broker"
-	"github.com/fairlead/fairlead/agent/capsule"
-	"github.com/fairlead/fairlead/agent/delivery"
-	"github.com/fairlead/fairlead/agent/internal/service/admin"
-	"github.com/fairlead/fairlead/agent/internal/service/cron"
-	"github.com/fairlead/fairlead/agent/internal/service/events"
-	"github.com/fairlead/fairlead/agent/internal/service/node"
-	"github.com/fairlead/fairlead/agent/internal/service/status"
-	"github.com/fairlead/fairlead/agent/overview"
 	"github.com/fairlead/fairlead/config"
+	"github.com/fairlead/fairlead/internal/apps/capsule"
+	"github.com/fairlead/fairlead/internal/apps/delivery"
+	"github.com/fairlead/fairlead/internal/apps/overview"
+	"github.com/fairlead/fairlead/internal/broker"
+	"github.com/fairlead/fairlead/internal/service/admin"
+	"github.com/fairlead/fairlead/internal/service/cron"
+	"github.com/fairlead/fairlead/internal/service/events"
+	"github.com/fairlead/fairlead/internal/service/node"
+	"github.com/fairlead/fairlead/internal/service/status"
 )
 
 // services combines the agent's services into one value, which implements the interfaces that the sockets and the

@@ -11,11 +11,11 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/fairlead/fairlead/agent/broker"
-	"github.com/fairlead/fairlead/agent/broker/streams"
-	"github.com/fairlead/fairlead/agent/group"
-	"github.com/fairlead/fairlead/agent/internal/service/store"
 	"github.com/fairlead/fairlead/config"
+	"github.com/fairlead/fairlead/internal/broker"
+	"github.com/fairlead/fairlead/internal/nats/streams"
+	"github.com/fairlead/fairlead/internal/records/group"
+	"github.com/fairlead/fairlead/internal/service/store"
 )
 
 // connectOnce connects to NATS for a one-off command. Unlike an agent, it gives up if NATS is unreachable for five

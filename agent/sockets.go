@@ -9,14 +9,14 @@ import (
 	"net"
 
 	"github.com/fairlead/fairlead/agent/api"
-	"github.com/fairlead/fairlead/agent/dashboard"
-	"github.com/fairlead/fairlead/agent/internal/service/node"
-	"github.com/fairlead/fairlead/agent/internal/service/relay"
-	"github.com/fairlead/fairlead/agent/internal/service/status/probes"
-	"github.com/fairlead/fairlead/agent/internal/service/store"
-	"github.com/fairlead/fairlead/agent/socket"
-	"github.com/fairlead/fairlead/agent/tcp"
 	"github.com/fairlead/fairlead/config"
+	"github.com/fairlead/fairlead/internal/apps/dashboard"
+	"github.com/fairlead/fairlead/internal/apps/socket"
+	"github.com/fairlead/fairlead/internal/base/tcp"
+	"github.com/fairlead/fairlead/internal/service/node"
+	"github.com/fairlead/fairlead/internal/service/relay"
+	"github.com/fairlead/fairlead/internal/service/status"
+	"github.com/fairlead/fairlead/internal/service/store"
 )
 
 // servers holds the agent's socket servers and TCP servers. Each is nil until Start has opened it.
@@ -76,7 +76,7 @@ func (a *Agent) listen() (err error) {
 	}
 	// Serve the probes at once, so that an agent that is waiting for NATS is reported as alive but not ready.
 	if probe != nil {
-		a.servers.probes = tcp.Serve(probe, probes.Handler(a.servers.serving, a.Ready, a.metrics.Handler()), probes.Bounds, a.log.Named("probes"), "the server for probes and metrics has stopped")
+		a.servers.probes = tcp.Serve(probe, status.ProbeHandler(a.servers.serving, a.Ready, a.metrics.Handler()), status.ProbeBounds, a.log.Named("probes"), "the server for probes and metrics has stopped")
 	}
 	a.servers.dashboardListener, err = a.listenTCP(l.DashboardHTTP, config.DefaultDashboardHTTP, tcp.Setting{Name: "listen.dashboard_http", Without: "the dashboard"})
 	return err

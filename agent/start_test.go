@@ -14,10 +14,10 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"go.uber.org/goleak"
 
-	"github.com/fairlead/fairlead/agent/socket"
-	"github.com/fairlead/fairlead/agent/tcp"
 	"github.com/fairlead/fairlead/config"
-	"github.com/fairlead/fairlead/internal/testport"
+	"github.com/fairlead/fairlead/internal/apps/socket"
+	"github.com/fairlead/fairlead/internal/base/tcp"
+	"github.com/fairlead/fairlead/internal/testkit/testport"
 )
 
 // A connection that net/http closes is waited for, by a goroutine of its own, for half a second.

@@ -14,8 +14,8 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/client"
 	"github.com/fairlead/fairlead/config"
-	"github.com/fairlead/fairlead/internal/bubble"
-	"github.com/fairlead/fairlead/internal/longtest"
+	"github.com/fairlead/fairlead/internal/testkit/bubble"
+	"github.com/fairlead/fairlead/internal/testkit/longtest"
 )
 
 // storm is a queue whose definition changes all the time, while apps publish to two agents and work for them.

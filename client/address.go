@@ -6,8 +6,8 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/fairlead/fairlead/internal/activefakes"
-	"github.com/fairlead/fairlead/internal/devagent"
+	"github.com/fairlead/fairlead/internal/base/activefakes"
+	"github.com/fairlead/fairlead/internal/base/devagent"
 )
 
 // DefaultSocket is the path at which an agent listens by default.

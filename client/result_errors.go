@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
-	"github.com/fairlead/fairlead/internal/horizon"
+	"github.com/fairlead/fairlead/internal/base/parse"
 )
 
 // Middleware tells a handler's decision from a failure with [errors.Is] and these errors. To make such a decision, a
@@ -61,7 +61,7 @@ func SnoozeQueue(d time.Duration, err error) error {
 
 // boundedDelay clamps d to the range that the agent accepts, and formats it for a settlement.
 func boundedDelay(d time.Duration) string {
-	return min(max(d, 0), horizon.Max).String()
+	return min(max(d, 0), parse.Horizon).String()
 }
 
 // resultError is the error type of Reject, RetryAfter and the Snooze functions. It tells the worker how to settle the

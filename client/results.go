@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
-	"github.com/fairlead/fairlead/internal/horizon"
+	"github.com/fairlead/fairlead/internal/base/parse"
 )
 
 // These constants limit the results in one request. They keep it below the agent's limit of 4 MiB, even if every byte
@@ -187,8 +187,8 @@ func (w *worker) resend(jobs []*job, err error) bool {
 // one, which still use no attempt. Before all that, a delay is cut to a year.
 func (j *job) downgraded() api.Settlement {
 	s := j.result
-	if delay, _ := time.ParseDuration(s.Delay); delay > horizon.OlderMax { // a job that sleeps or waits then pauses again for the rest
-		s.Delay = horizon.OlderMax.String()
+	if delay, _ := time.ParseDuration(s.Delay); delay > parse.OlderHorizon { // a job that sleeps or waits then pauses again for the rest
+		s.Delay = parse.OlderHorizon.String()
 		return s
 	}
 	if s.Pause != "" {

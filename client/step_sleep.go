@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
-	"github.com/fairlead/fairlead/internal/horizon"
+	"github.com/fairlead/fairlead/internal/base/parse"
 )
 
 // The client cannot see what a goroutine does between its steps. It assumes that no branch of the handler can go on once
@@ -27,11 +27,11 @@ func (r *stepRun) sleep(ctx context.Context, name string, wakeAt time.Time) erro
 	defer r.end(own.id)
 	stored, err := r.valueOf(name, nil, lossCheck{}, func() (any, error) {
 		switch left := time.Until(wakeAt); {
-		case left > horizon.Max:
+		case left > parse.Horizon:
 			r.mu.Lock()
 			defer r.mu.Unlock()
 			delete(r.names, stepName{name: name}) // the handler may deal with the error and try again
-			return nil, fmt.Errorf("client: step %q cannot sleep until %s: the limit is %s", name, wakeAt.Format(time.RFC3339), horizon.Text)
+			return nil, fmt.Errorf("client: step %q cannot sleep until %s: the limit is %s", name, wakeAt.Format(time.RFC3339), parse.HorizonText)
 		case left < 0:
 			return time.Now().UTC(), nil
 		}

@@ -11,7 +11,7 @@ import (
 
 	"gopkg.in/yaml.v3"
 
-	"github.com/fairlead/fairlead/internal/textfile"
+	"github.com/fairlead/fairlead/internal/base/textfile"
 )
 
 // parseDocument parses the text of a configuration file, and returns its root YAML node. If the text cannot be parsed,

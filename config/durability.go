@@ -1,6 +1,6 @@
 package config
 
-import "github.com/fairlead/fairlead/internal/parse"
+import "github.com/fairlead/fairlead/internal/base/parse"
 
 // allowUnsyncedVariable gives nats.allow_unsynced its default. Unlike the setting, it is harmless to older releases.
 const allowUnsyncedVariable = "FAIRLEAD_ALLOW_UNSYNCED"

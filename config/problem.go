@@ -9,7 +9,7 @@ import (
 
 	"gopkg.in/yaml.v3"
 
-	"github.com/fairlead/fairlead/internal/safetext"
+	"github.com/fairlead/fairlead/internal/base/safetext"
 )
 
 // maxProblems limits how many problems, and how many warnings, are reported for one file. It bounds the output for a

@@ -1,3 +1,3 @@
 package config
 
-import _ "github.com/fairlead/fairlead/internal/seeded"
+import _ "github.com/fairlead/fairlead/internal/testkit/seeded"

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/fairlead/fairlead/internal/spelling"
+	"github.com/fairlead/fairlead/internal/base/spelling"
 )
 
 // foreignNames maps the setting names of other queue systems to Fairlead's settings, for "did you mean" hints. The

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/fairlead/fairlead/internal/expect"
+	"github.com/fairlead/fairlead/internal/testkit/expect"
 )
 
 // turnsBefore counts the jobs of the given length that the tenant "b" runs before the tenant "a" is next.

@@ -1,7 +1,7 @@
 package fairshare
 
 import (
-	"github.com/fairlead/fairlead/internal/heap"
+	"github.com/fairlead/fairlead/internal/base/heap"
 )
 
 // turnStride is how far one turn advances a tenant's pass at the smallest weight. At weight w, a turn advances it by

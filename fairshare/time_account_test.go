@@ -3,7 +3,7 @@ package fairshare
 import (
 	"testing"
 
-	"github.com/fairlead/fairlead/internal/expect"
+	"github.com/fairlead/fairlead/internal/testkit/expect"
 )
 
 func withTwoTenants() *TimePicker {

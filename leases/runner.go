@@ -8,9 +8,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/fairlead/fairlead/agent/broker/bucket"
-	"github.com/fairlead/fairlead/agent/broker/wire"
-	"github.com/fairlead/fairlead/agent/loop"
+	"github.com/fairlead/fairlead/internal/base/loop"
+	"github.com/fairlead/fairlead/internal/nats/bucket"
+	"github.com/fairlead/fairlead/internal/nats/wire"
 )
 
 // ErrNotReleased is returned by [Runner.Stop] if the release of the lease was not confirmed in time. The runner no

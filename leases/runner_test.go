@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/fairlead/fairlead/agent/broker/bucket"
+	"github.com/fairlead/fairlead/internal/nats/bucket"
 )
 
 // fakeBucket has one record. Its requests take a millisecond, and those of who is cut off get no answer. Nobody watches it.

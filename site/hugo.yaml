@@ -21,6 +21,6 @@ module:
     - {source: examples, target: content/examples, files: ["**.md"]}
     - {source: clients, target: content/clients, files: ["*/README.md"]}
     - {source: docs, target: static/docs, files: ["*.png"]}
-    - {source: agent/dashboard/page, target: static, files: [app.css, icon.svg]}
+    - {source: internal/apps/dashboard/page, target: static, files: [app.css, icon.svg]}
     - {source: site/layouts, target: layouts}
     - {source: site/static, target: static}

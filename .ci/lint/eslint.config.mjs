@@ -1,7 +1,7 @@
 import js from '@eslint/js';
 import globals from 'globals';
 
-const pages = ['agent/dashboard/page/**', 'site/static/**', 'examples/**/static/**'];
+const pages = ['internal/apps/dashboard/page/**', 'site/static/**', 'examples/**/static/**'];
 
 export default [
   js.configs.recommended,

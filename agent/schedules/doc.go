@@ -1,6 +1,6 @@
 // Package schedules publishes the jobs of the schedules in a queue's definition, through a callback.
 //
-// It is a thin wrapper around agent/internal/nats/recurring, which the agent uses both for these schedules and for
+// It is a thin wrapper around internal/records/recurring, which the agent uses both for these schedules and for
 // those that are set through the API. That package explains the progress record, schedule.<queue>, and the job ids that
 // keep a tick from being published twice.
 //

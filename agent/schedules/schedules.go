@@ -6,10 +6,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/fairlead/fairlead/agent/broker/bucket"
-	"github.com/fairlead/fairlead/agent/internal/core/timetable"
-	"github.com/fairlead/fairlead/agent/internal/nats/recurring"
 	"github.com/fairlead/fairlead/config"
+	"github.com/fairlead/fairlead/internal/core/timetable"
+	"github.com/fairlead/fairlead/internal/nats/bucket"
+	"github.com/fairlead/fairlead/internal/records/recurring"
 )
 
 // Bucket is the part of the coordination bucket that this package uses. [bucket.Bucket] implements it.

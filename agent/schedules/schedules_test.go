@@ -9,8 +9,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/fairlead/fairlead/agent/broker/bucket"
 	"github.com/fairlead/fairlead/config"
+	"github.com/fairlead/fairlead/internal/nats/bucket"
 )
 
 // environment is a bucket and a queue that outlive agents.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
-	"github.com/fairlead/fairlead/internal/parse"
+	"github.com/fairlead/fairlead/internal/base/parse"
 )
 
 // setTiming parses the delay, at and replace options of a publish, and sets them on m. An empty string means that the

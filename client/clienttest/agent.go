@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
-	"github.com/fairlead/fairlead/internal/activefakes"
+	"github.com/fairlead/fairlead/internal/base/activefakes"
 )
 
 // Message is a job that the fake agent has stored.

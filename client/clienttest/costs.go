@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/fairlead/fairlead/agent/api"
-	"github.com/fairlead/fairlead/internal/parse"
+	"github.com/fairlead/fairlead/internal/base/parse"
 )
 
 // Charge is what one run of a step has cost.

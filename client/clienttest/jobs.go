@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
-	"github.com/fairlead/fairlead/internal/parse"
-	"github.com/fairlead/fairlead/internal/period"
+	"github.com/fairlead/fairlead/internal/base/parse"
+	"github.com/fairlead/fairlead/internal/base/period"
 )
 
 const defaultPage = 100

@@ -15,8 +15,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
-	"github.com/fairlead/fairlead/internal/horizon"
-	"github.com/fairlead/fairlead/internal/parse"
+	"github.com/fairlead/fairlead/internal/base/parse"
 )
 
 const timedOut = "null" // the outcome of a wait that no signal has ended
@@ -122,8 +121,8 @@ func (q *queue) recipientLocked(to url.Values) (*Message, *api.Error) {
 func (a *Agent) waitForSignal(_ http.ResponseWriter, r *http.Request, names []string) (any, *api.Error) {
 	name, text := names[1], r.URL.Query().Get("timeout")
 	timeout, err := parse.Duration(text)
-	if err != nil || timeout < 0 || timeout > horizon.Max {
-		return nil, badRequest(fmt.Errorf("the timeout %q is not valid: use a duration of up to %s", text, horizon.Text))
+	if err != nil || timeout < 0 || timeout > parse.Horizon {
+		return nil, badRequest(fmt.Errorf("the timeout %q is not valid: use a duration of up to %s", text, parse.HorizonText))
 	}
 	var answer api.SignalWait
 	return &answer, a.updateRunning(names[0], func(m *Message) *api.Error {

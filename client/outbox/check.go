@@ -16,10 +16,9 @@ import (
 	"unicode/utf8"
 
 	"github.com/fairlead/fairlead/agent/api"
-	"github.com/fairlead/fairlead/agent/broker/names"
 	"github.com/fairlead/fairlead/client"
-	"github.com/fairlead/fairlead/internal/horizon"
-	"github.com/fairlead/fairlead/internal/parse"
+	"github.com/fairlead/fairlead/internal/base/names"
+	"github.com/fairlead/fairlead/internal/base/parse"
 )
 
 // The client leaves most checks to the agent, whose answer comes too late for a transaction. So this file applies the
@@ -105,8 +104,8 @@ func (p *problems) checkTimes(m *client.Message) {
 		wait = time.Until(m.At)
 	}
 	p.addIf(m.Delay != 0 && !m.At.IsZero(), "the job has both Delay and At: give only one of them")
-	p.addIf(wait > horizon.Max, "the job is due in %v: use a Delay or an At within %s", wait, horizon.Text)
-	p.addIf(m.TTL < 0 || m.TTL > horizon.Max, "TTL is %v: use a duration above 0s and at most %s", m.TTL, horizon.Text)
+	p.addIf(wait > parse.Horizon, "the job is due in %v: use a Delay or an At within %s", wait, parse.HorizonText)
+	p.addIf(m.TTL < 0 || m.TTL > parse.Horizon, "TTL is %v: use a duration above 0s and at most %s", m.TTL, parse.HorizonText)
 	p.addIf(m.TTL > 0 && wait >= m.TTL, "the job would expire before it is due: use a TTL above %v", wait)
 	p.addIf(m.Timeout < 0 || m.Timeout > maxTimeout, "Timeout is %v: use a duration above 0s and at most a year", m.Timeout)
 }

@@ -10,7 +10,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/client"
-	"github.com/fairlead/fairlead/internal/expect"
+	"github.com/fairlead/fairlead/internal/testkit/expect"
 )
 
 var start = time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)

@@ -13,8 +13,8 @@ import (
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/client"
-	"github.com/fairlead/fairlead/internal/parse"
-	"github.com/fairlead/fairlead/internal/relaywatch"
+	"github.com/fairlead/fairlead/internal/base/parse"
+	"github.com/fairlead/fairlead/internal/base/relaywatch"
 )
 
 // Job is a job for [Outbox.Publish]. Create one with [NewJob] or [NewTypedJob].

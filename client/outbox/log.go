@@ -5,7 +5,7 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/fairlead/fairlead/internal/relaywatch"
+	"github.com/fairlead/fairlead/internal/base/relaywatch"
 )
 
 // reportBudget allows maxReports log lines in each reportInterval. The zero value is ready for use.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/fairlead/fairlead/client"
 	"github.com/fairlead/fairlead/client/outbox"
-	"github.com/fairlead/fairlead/internal/expect"
+	"github.com/fairlead/fairlead/internal/testkit/expect"
 )
 
 // The tests in the module dbtest run this package on real databases.

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/client"
-	"github.com/fairlead/fairlead/internal/relaywatch"
+	"github.com/fairlead/fairlead/internal/base/relaywatch"
 )
 
 const (

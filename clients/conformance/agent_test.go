@@ -14,8 +14,8 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 
 	"github.com/fairlead/fairlead/client"
-	"github.com/fairlead/fairlead/internal/testbinary"
-	"github.com/fairlead/fairlead/internal/testport"
+	"github.com/fairlead/fairlead/internal/testkit/testbinary"
+	"github.com/fairlead/fairlead/internal/testkit/testport"
 )
 
 // noCapsule, as the lines of a capsule, leaves a queue with its implicit one.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/client"
-	"github.com/fairlead/fairlead/internal/longtest"
+	"github.com/fairlead/fairlead/internal/testkit/longtest"
 )
 
 // hookVariable has a conformance program print what its error hook gets.

@@ -16,8 +16,8 @@ import (
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/client"
-	"github.com/fairlead/fairlead/internal/longtest"
-	"github.com/fairlead/fairlead/internal/testbinary"
+	"github.com/fairlead/fairlead/internal/testkit/longtest"
+	"github.com/fairlead/fairlead/internal/testkit/testbinary"
 )
 
 // These tests run the clients inside the programs that people run them in. .ci/hosts installs those.

@@ -12,7 +12,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/client"
-	"github.com/fairlead/fairlead/internal/longtest"
+	"github.com/fairlead/fairlead/internal/testkit/longtest"
 )
 
 // oddLock would change if a client encoded it twice, or not at all.

@@ -11,8 +11,8 @@ import (
 	"testing"
 	"text/tabwriter"
 
-	"github.com/fairlead/fairlead/internal/longtest"
-	"github.com/fairlead/fairlead/internal/testbinary"
+	"github.com/fairlead/fairlead/internal/testkit/longtest"
+	"github.com/fairlead/fairlead/internal/testkit/testbinary"
 )
 
 // A program is a client's conformance program, with one kind of handler.

@@ -34,7 +34,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/client"
-	"github.com/fairlead/fairlead/internal/longtest"
+	"github.com/fairlead/fairlead/internal/testkit/longtest"
 )
 
 const withCalls = withSteps + oneAttempt + ", app_cancel: true, subscribe: [followed], limits: {max_schedules_per_key: 1}"

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
-	"github.com/fairlead/fairlead/internal/expect"
-	"github.com/fairlead/fairlead/internal/longtest"
+	"github.com/fairlead/fairlead/internal/testkit/expect"
+	"github.com/fairlead/fairlead/internal/testkit/longtest"
 )
 
 // The real agent swaps its responses too rarely for a test, so these cases run against a script.

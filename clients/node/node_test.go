@@ -8,8 +8,8 @@ import (
 	"os/exec"
 	"testing"
 
-	"github.com/fairlead/fairlead/internal/longtest"
-	"github.com/fairlead/fairlead/internal/testbinary"
+	"github.com/fairlead/fairlead/internal/testkit/longtest"
+	"github.com/fairlead/fairlead/internal/testkit/testbinary"
 )
 
 // longFiles lists the tests that the quick run omits, because they start processes and wait between signals.

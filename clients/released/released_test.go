@@ -15,8 +15,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/fairlead/fairlead/internal/longtest"
-	"github.com/fairlead/fairlead/internal/testbinary"
+	"github.com/fairlead/fairlead/internal/testkit/longtest"
+	"github.com/fairlead/fairlead/internal/testkit/testbinary"
 )
 
 var releases = []string{"e89be54", "7565c45", "faf87287", "355ce08d", "85292a10", "9e4a1be9", "340faac2", "a62ddd4f", "bc7e47d0", "af1dab0f", "ebf332f7", "402e2d92"}

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/fairlead/fairlead/internal/expect"
-	"github.com/fairlead/fairlead/internal/longtest"
+	"github.com/fairlead/fairlead/internal/testkit/expect"
+	"github.com/fairlead/fairlead/internal/testkit/longtest"
 )
 
 // todaysTestFiles returns the texts of today's Python and Node test files, which the clients' own packages run.

@@ -72,7 +72,7 @@ func (r *release) components() ([]*component, error) {
 	}
 	add("Go "+strings.TrimPrefix(r.toolchain, "go"), goRoot, goRoot)
 
-	thirdParty := filepath.Join(r.source, "agent/dashboard/page/third_party")
+	thirdParty := filepath.Join(r.source, "internal/apps/dashboard/page/third_party")
 	libraries, err := os.ReadDir(thirdParty)
 	if err != nil {
 		return nil, err

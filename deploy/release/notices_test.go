@@ -16,7 +16,7 @@ const placeholderNotices = "the notices of others\n"
 func TestOnlyKnownLicencesAreShipped(t *testing.T) {
 	classifier, err := licenses.NewClassifier()
 	check(t, err)
-	content, err := os.ReadFile("../../agent/dashboard/page/third_party/uplot/LICENSE.txt")
+	content, err := os.ReadFile("../../internal/apps/dashboard/page/third_party/uplot/LICENSE.txt")
 	check(t, err)
 	mit := string(content)
 	// The classifier's own module has the text of a licence that is known, but not allowed.

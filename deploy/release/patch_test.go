@@ -13,7 +13,7 @@ import (
 )
 
 func TestThePatchOfNATSWorksAndIsStillNeeded(t *testing.T) {
-	const reproduction, server = "agent/broker/testdata/revived_deletions.go", "github.com/nats-io/nats-server/v2"
+	const reproduction, server = "internal/broker/testdata/revived_deletions.go", "github.com/nats-io/nats-server/v2"
 	dir := t.TempDir()
 	patched, plain := filepath.Join(dir, "patched"), filepath.Join(dir, "plain")
 	check(t, runCommand("", nil, "./build", "-ldflags=-s -w", "-o", patched, reproduction))

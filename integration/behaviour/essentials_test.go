@@ -12,7 +12,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/integration/internal/harness"
-	"github.com/fairlead/fairlead/internal/longtest"
+	"github.com/fairlead/fairlead/internal/testkit/longtest"
 )
 
 const oneCapsuleOfJobs = "\ncapsules: [{name: main, queues: [jobs], concurrency: 10}]\n"

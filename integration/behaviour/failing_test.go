@@ -17,7 +17,7 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/client"
 	"github.com/fairlead/fairlead/integration/internal/harness"
-	"github.com/fairlead/fairlead/internal/scaletest"
+	"github.com/fairlead/fairlead/internal/testkit/scaletest"
 )
 
 // pod is an agent with a worker of four slots. A good job takes 100 ms, and a failure 1 ms.

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/integration/internal/harness"
+	"github.com/fairlead/fairlead/internal/core/journal"
 )
 
 func TestAQueueSaysWhenCostBurstHasLeftItsJournal(t *testing.T) {

@@ -8,25 +8,25 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/fairlead/fairlead/internal/scaletest"
+	"github.com/fairlead/fairlead/internal/testkit/scaletest"
 )
 
 // scaleRows lists the rows of the table that --scale prints. Their tests report measurements through package scaletest.
 var scaleRows = []row{
 	{name: "fleet", fault: "200 idle agents", promises: "traffic per agent at most 30% above that of 10", tests: []string{"TestAnIdleFleetCostsTheSamePerAgent"}},
-	{name: "beats", fault: "1,000 agents holding 64 jobs each, simulated", promises: "50 ms of CPU a second", tests: []string{"TestBeatsOfAThousandAgents"}, pkg: "./agent/leader"},
+	{name: "beats", fault: "1,000 agents holding 64 jobs each, simulated", promises: "50 ms of CPU a second", tests: []string{"TestBeatsOfAThousandAgents"}, pkg: "./internal/leader"},
 	{name: "queues", fault: "50 idle queues, three agents", promises: "under 10 messages a second per queue; spread within 45 s", tests: []string{"TestIdleQueuesSpreadAndStayQuiet"}},
 	{name: "payloads", fault: "400 tenants with ten 100 KB jobs each", promises: "128 MiB", tests: []string{"TestLargeJobsOfManyTenantsFitInMemory"}},
 	{name: "expired", fault: "an urgent job beside 200,000 expired ones", promises: "0.25 s, same leader", tests: []string{"TestFloodOfExpiredJobs"}},
 	{name: "whale", fault: "an urgent job beside one tenant's 100,000, at 10 ms round trip", promises: "0.25 s, same leader", tests: []string{"TestUrgentJobsBesideADistantWhale"}},
 	{name: "parked", fault: "a job for a waiting app, at 100 ms round trip", promises: "four round trips", tests: []string{"TestParkedTakeSavesRoundTrips"}},
 	{name: "handlers", fault: "512 handlers instead of 64, at 20 ms round trip", promises: "three times the throughput", tests: []string{"TestThroughputGrowsWithFreeHandlers"}},
-	{name: "delayed", fault: "an urgent job due just after 20,000 others", promises: "at most 128 enter before it", tests: []string{"TestAHighDelayedMessageOvertakesAFlood"}, pkg: "./agent/broker"},
+	{name: "delayed", fault: "an urgent job due just after 20,000 others", promises: "at most 128 enter before it", tests: []string{"TestAHighDelayedMessageOvertakesAFlood"}, pkg: "./internal/broker"},
 	{name: "rejects", fault: "50,000 rejects at once", promises: "an ack overtakes them", tests: []string{"TestFloodOfRejects"}},
 	{name: "dead-summary", fault: "a summary of 100,000 dead letters with errors of 4 KB, in 50,001 groups", promises: "5 s and 200 MiB", tests: []string{"TestASummaryOfManyDeadLetters"}},
 	{name: "retries-memory", fault: "200,000 jobs backing off, and a failover", promises: "200 MiB", tests: []string{"TestFloodOfRetries"}},
-	{name: "retries-steps", fault: "200,000 jobs backing off, simulated", promises: "no payload reread; no step over 50 ms", tests: []string{"TestNoLongStepWithManyRetries"}, pkg: "./agent/leader"},
-	{name: "steps", fault: "failover, reload and status with 100,000 tenants, a million finished jobs, or 1,000 silent agents, simulated", promises: "no step over 50 ms", tests: []string{"TestNoLongStepInALargeQueue"}, pkg: "./agent/leader"},
+	{name: "retries-steps", fault: "200,000 jobs backing off, simulated", promises: "no payload reread; no step over 50 ms", tests: []string{"TestNoLongStepWithManyRetries"}, pkg: "./internal/leader"},
+	{name: "steps", fault: "failover, reload and status with 100,000 tenants, a million finished jobs, or 1,000 silent agents, simulated", promises: "no step over 50 ms", tests: []string{"TestNoLongStepInALargeQueue"}, pkg: "./internal/leader"},
 	{name: "reload", fault: "a new definition with 100,000 tenants and 200,000 jobs backing off", promises: "no job lost, same leader", tests: []string{"TestAReloadOfALargeQueueDeliversEachJobOnce"}},
 	{name: "reload-limits", fault: "new limits for 100,000 tenants", promises: "pulls under 250 ms", tests: []string{"TestAReloadOfLimitsDelaysNoPull"}},
 	{name: "plans", fault: "100,000 assigned plans", promises: "200 MiB; idle traffic at most 30% above that without", tests: []string{"TestManyAssignedPlansCostLittle"}},
@@ -43,7 +43,7 @@ var scaleRows = []row{
 	{name: "estimates", fault: "`expected_at` for 15,000 jobs of 200 bursty tenants", promises: "70% within a factor of two", tests: []string{"TestMostEstimatesAreWithinAFactorOfTwo"}},
 	{name: "lookups", fault: "a lookup with an estimate among 100,000 tenants", promises: "as fast as among 10,000", tests: []string{"TestALookupCostsTheSameWithMoreTenants"}},
 	{name: "scrapes", fault: "30 agents scraped, 100,000 tenants", promises: "no listing, same leader", tests: []string{"TestScrapedAgentsShareOneCount"}},
-	{name: "evictions", fault: "64 evictions among 100,000 tenants, simulated", promises: "no scan of the tenants", tests: []string{"TestEvictionDoesNotDependOnTheNumberOfTenants"}, pkg: "./agent/internal/core/backlog"},
+	{name: "evictions", fault: "64 evictions among 100,000 tenants, simulated", promises: "no scan of the tenants", tests: []string{"TestEvictionDoesNotDependOnTheNumberOfTenants"}, pkg: "./internal/core/backlog"},
 	{name: "restart", fault: "10,000 running jobs, or 1,000 of 1 MB, through each stop and a kill, embedded and on a cluster", promises: "a new start within 3 s; 256 MiB; no job runs twice", tests: []string{"TestARestartUnderLoad"}},
 	{name: "paused", fault: "640,000 jobs of 1 KB behind a paused one", promises: "status answers; at most 80,000 stored", tests: []string{"TestAFloodBehindAPausedJobIsCleaned"}},
 	{name: "hung", fault: "a million jobs of 2 KB behind a hung one of the same tenant, at 2 ms round trip", promises: "status answers; at most 1 GiB stored", tests: []string{"TestAFloodBehindItsOwnTenantsJobStaysWithinTheBound"}},

@@ -9,7 +9,7 @@ import (
 
 	"github.com/fairlead/fairlead/client"
 	"github.com/fairlead/fairlead/integration/internal/harness"
-	"github.com/fairlead/fairlead/internal/testbinary"
+	"github.com/fairlead/fairlead/internal/testkit/testbinary"
 )
 
 // Each program publishes one job to a queue named emails and works on it.

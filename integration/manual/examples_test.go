@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"github.com/fairlead/fairlead/integration/internal/harness"
-	"github.com/fairlead/fairlead/internal/testbinary"
+	"github.com/fairlead/fairlead/internal/testkit/testbinary"
 )
 
 // exampleWorkers are the workers that people copy, as they stand.

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/fairlead/fairlead/agent/api/apitest"
 	"github.com/fairlead/fairlead/integration/internal/harness"
+	"github.com/fairlead/fairlead/internal/testkit/apitest"
 )
 
 // A caller sends requests to a real agent and holds each answer against the description of the API.

@@ -18,8 +18,8 @@ import (
 	"github.com/santhosh-tekuri/jsonschema/v6/kind"
 	"gopkg.in/yaml.v3"
 
-	"github.com/fairlead/fairlead/agent/api/apitest"
 	"github.com/fairlead/fairlead/integration/internal/harness"
+	"github.com/fairlead/fairlead/internal/testkit/apitest"
 )
 
 // mostNotRun is how many blocks of all pages may be for reading only. Each has its reason in the page. Lower it when you can;

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/fairlead/fairlead/integration/internal/harness"
-	"github.com/fairlead/fairlead/internal/testbinary"
+	"github.com/fairlead/fairlead/internal/testkit/testbinary"
 )
 
 // saasInGo builds examples/saas/go, and returns the command that runs it.

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/fairlead/fairlead/internal/longtest"
-	"github.com/fairlead/fairlead/internal/testbinary"
+	"github.com/fairlead/fairlead/internal/testkit/longtest"
+	"github.com/fairlead/fairlead/internal/testkit/testbinary"
 )
 
 // runPeers runs one round of the script run, which needs the given programs, and returns its output.

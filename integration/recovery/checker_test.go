@@ -21,7 +21,7 @@ import (
 	"github.com/fairlead/fairlead/agent"
 	"github.com/fairlead/fairlead/integration/internal/checker"
 	"github.com/fairlead/fairlead/integration/internal/harness"
-	"github.com/fairlead/fairlead/internal/longtest"
+	"github.com/fairlead/fairlead/internal/testkit/longtest"
 )
 
 // TestChecker runs the checker on the binary, and is part of make check. FAIRLEAD_SEED is its first seed, FAIRLEAD_SEEDS their number,

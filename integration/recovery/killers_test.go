@@ -13,7 +13,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/integration/internal/harness"
-	"github.com/fairlead/fairlead/internal/testbinary"
+	"github.com/fairlead/fairlead/internal/testkit/testbinary"
 )
 
 // superviseKillable runs a worker process that the jobs of tenant killer kill, and restarts it until ctx ends.

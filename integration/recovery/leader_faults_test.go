@@ -17,8 +17,8 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/fairlead/fairlead/agent/api"
-	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/integration/internal/harness"
+	"github.com/fairlead/fairlead/internal/core/journal"
 )
 
 // Whoever leads is killed, again and again. Apps outlive their agents and ack at others. Never are more of a key in their hands than

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
-	"github.com/fairlead/fairlead/agent/broker/wire"
 	"github.com/fairlead/fairlead/integration/internal/harness"
+	"github.com/fairlead/fairlead/internal/nats/wire"
 )
 
 // forgetIndexes removes the index files of a stopped server. It then rebuilds them from the blocks, as it does after a crash.

@@ -13,7 +13,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/integration/internal/harness"
-	"github.com/fairlead/fairlead/internal/scaletest"
+	"github.com/fairlead/fairlead/internal/testkit/scaletest"
 )
 
 // messagesSent asks a server's monitoring port how many messages it has sent to clients.

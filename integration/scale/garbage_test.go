@@ -12,7 +12,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/integration/internal/harness"
-	"github.com/fairlead/fairlead/internal/scaletest"
+	"github.com/fairlead/fairlead/internal/testkit/scaletest"
 )
 
 // garbageFlood is jobs that are published and finished as fast as the machine allows, behind one that stays.

@@ -18,7 +18,7 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/client"
 	"github.com/fairlead/fairlead/integration/internal/harness"
-	"github.com/fairlead/fairlead/internal/scaletest"
+	"github.com/fairlead/fairlead/internal/testkit/scaletest"
 )
 
 // A loadedStop is a way in which an agent ends. Without a signal, the agent's embedded server is deadlocked.

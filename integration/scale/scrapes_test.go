@@ -11,9 +11,9 @@ import (
 
 	"github.com/nats-io/nats.go"
 
-	"github.com/fairlead/fairlead/agent/broker/names"
 	"github.com/fairlead/fairlead/integration/internal/harness"
-	"github.com/fairlead/fairlead/internal/scaletest"
+	"github.com/fairlead/fairlead/internal/base/names"
+	"github.com/fairlead/fairlead/internal/testkit/scaletest"
 )
 
 // However many agents are scraped, JetStream is not asked to list tenants or delayed jobs for each of them.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/integration/internal/harness"
-	"github.com/fairlead/fairlead/internal/scaletest"
+	"github.com/fairlead/fairlead/internal/testkit/scaletest"
 )
 
 // sizingCase is one line of the sizing table.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/fairlead/fairlead/client"
 	"github.com/fairlead/fairlead/integration/internal/harness"
-	"github.com/fairlead/fairlead/internal/scaletest"
+	"github.com/fairlead/fairlead/internal/testkit/scaletest"
 )
 
 // Each take of an agent that does not lead costs several round trips, so throughput scales only if the jobs under way grow with the

@@ -16,9 +16,9 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/client"
 	"github.com/fairlead/fairlead/client/outbox"
-	"github.com/fairlead/fairlead/internal/expect"
-	"github.com/fairlead/fairlead/internal/testbinary"
-	"github.com/fairlead/fairlead/internal/testport"
+	"github.com/fairlead/fairlead/internal/testkit/expect"
+	"github.com/fairlead/fairlead/internal/testkit/testbinary"
+	"github.com/fairlead/fairlead/internal/testkit/testport"
 )
 
 // These tests run the relay inside the real agent.

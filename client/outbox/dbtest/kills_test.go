@@ -11,8 +11,8 @@ import (
 	"testing"
 
 	"github.com/fairlead/fairlead/client/outbox"
-	"github.com/fairlead/fairlead/internal/expect"
-	"github.com/fairlead/fairlead/internal/testbinary"
+	"github.com/fairlead/fairlead/internal/testkit/expect"
+	"github.com/fairlead/fairlead/internal/testkit/testbinary"
 )
 
 const doomedRelayCommand = "doomed-relay"

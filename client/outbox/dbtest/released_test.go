@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"github.com/fairlead/fairlead/client/outbox"
-	"github.com/fairlead/fairlead/internal/expect"
-	"github.com/fairlead/fairlead/internal/longtest"
+	"github.com/fairlead/fairlead/internal/testkit/expect"
+	"github.com/fairlead/fairlead/internal/testkit/longtest"
 )
 
 // firstRelease is 1.2.0, the first release with the package outbox. It knows neither the clients' rows nor their marks.

@@ -21,7 +21,7 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/client"
 	"github.com/fairlead/fairlead/client/outbox"
-	"github.com/fairlead/fairlead/internal/testbinary"
+	"github.com/fairlead/fairlead/internal/testkit/testbinary"
 )
 
 const (

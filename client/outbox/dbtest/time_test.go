@@ -15,8 +15,8 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/client"
 	"github.com/fairlead/fairlead/client/outbox"
-	"github.com/fairlead/fairlead/internal/expect"
-	"github.com/fairlead/fairlead/internal/memnet"
+	"github.com/fairlead/fairlead/internal/base/memnet"
+	"github.com/fairlead/fairlead/internal/testkit/expect"
 )
 
 // slowAgent takes batches in virtual time, and records when each job arrives.

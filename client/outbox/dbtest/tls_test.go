@@ -17,7 +17,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/client/outbox"
-	"github.com/fairlead/fairlead/internal/testport"
+	"github.com/fairlead/fairlead/internal/testkit/testport"
 )
 
 // writeCertificate writes name.crt, which signs itself and is valid for the given address, and name.key.

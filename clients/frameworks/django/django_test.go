@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/fairlead/fairlead/internal/testbinary"
+	"github.com/fairlead/fairlead/internal/testkit/testbinary"
 )
 
 // unavailable skips a test that lacks a tool. CI must have everything, so there it fails.

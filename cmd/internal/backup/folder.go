@@ -12,7 +12,7 @@ import (
 
 	"github.com/nats-io/nats-server/v2/server"
 
-	"github.com/fairlead/fairlead/internal/streamfile"
+	"github.com/fairlead/fairlead/internal/nats/streamfile"
 )
 
 // These are the names of the files in a backup's folder.

@@ -16,10 +16,10 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/fairlead/fairlead/agent/broker/embedded"
 	"github.com/fairlead/fairlead/client/clienttest"
 	"github.com/fairlead/fairlead/config"
-	"github.com/fairlead/fairlead/internal/longtest"
+	"github.com/fairlead/fairlead/internal/nats/embedded"
+	"github.com/fairlead/fairlead/internal/testkit/longtest"
 )
 
 // quickOptions returns options for a run of a moment, with a real server, and with agents in memory that change may change.

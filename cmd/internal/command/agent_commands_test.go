@@ -12,7 +12,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent"
 	"github.com/fairlead/fairlead/config"
-	"github.com/fairlead/fairlead/internal/testport"
+	"github.com/fairlead/fairlead/internal/testkit/testport"
 )
 
 // writeConfig writes a file, with sockets in its own folder.

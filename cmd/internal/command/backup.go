@@ -11,7 +11,7 @@ import (
 	"github.com/fairlead/fairlead/agent"
 	"github.com/fairlead/fairlead/cmd/internal/backup"
 	"github.com/fairlead/fairlead/config"
-	"github.com/fairlead/fairlead/internal/shareddisk"
+	"github.com/fairlead/fairlead/internal/base/shareddisk"
 )
 
 // defaultSkip is the default of "backup skip --by". It exceeds the number of jobs that most queues receive between two

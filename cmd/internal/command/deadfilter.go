@@ -13,7 +13,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/client"
-	"github.com/fairlead/fairlead/internal/parse"
+	"github.com/fairlead/fairlead/internal/base/parse"
 )
 
 // addDeadFilter adds the flags that select dead letters, and returns a function that builds the query after parsing.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/fairlead/fairlead/internal/expect"
+	"github.com/fairlead/fairlead/internal/testkit/expect"
 )
 
 func TestCancellingDelayedJobsGoesOnOnlyAfterAnUnknownHandle(t *testing.T) {

@@ -12,7 +12,7 @@ import (
 
 	"github.com/fairlead/fairlead/client"
 	"github.com/fairlead/fairlead/config"
-	"github.com/fairlead/fairlead/internal/devagent"
+	"github.com/fairlead/fairlead/internal/base/devagent"
 )
 
 // maxSocketPath is the maximum length of a Unix socket's path, in bytes. Package config applies the same limit.

@@ -9,12 +9,12 @@ import (
 
 	"github.com/fairlead/fairlead/agent"
 	"github.com/fairlead/fairlead/agent/api"
-	"github.com/fairlead/fairlead/agent/broker/credentials"
-	"github.com/fairlead/fairlead/agent/tracing"
 	"github.com/fairlead/fairlead/client"
 	"github.com/fairlead/fairlead/config"
-	"github.com/fairlead/fairlead/internal/safetext"
-	"github.com/fairlead/fairlead/internal/shareddisk"
+	"github.com/fairlead/fairlead/internal/apps/tracing"
+	"github.com/fairlead/fairlead/internal/base/safetext"
+	"github.com/fairlead/fairlead/internal/base/shareddisk"
+	"github.com/fairlead/fairlead/internal/nats/credentials"
 )
 
 // These are the process's exit codes. 69, 73 and 78 are EX_UNAVAILABLE, EX_CANTCREAT and EX_CONFIG in sysexits.h.

@@ -7,8 +7,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/fairlead/fairlead/agent/api"
-	"github.com/fairlead/fairlead/agent/broker/headers"
 	"github.com/fairlead/fairlead/client"
+	"github.com/fairlead/fairlead/internal/nats/headers"
 )
 
 // addLockFlags adds --lock and --lock-limit, which set the lock of m. It rejects an empty lock name, which is probably

@@ -7,8 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/fairlead/fairlead/agent/broker/names"
-	"github.com/fairlead/fairlead/agent/broker/rights"
+	"github.com/fairlead/fairlead/internal/base/names"
+	"github.com/fairlead/fairlead/internal/nats/rights"
 )
 
 func (a *app) permissionsCommand() *cobra.Command {

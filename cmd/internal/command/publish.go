@@ -15,10 +15,10 @@ import (
 	"github.com/schollz/progressbar/v3"
 	"github.com/spf13/cobra"
 
-	"github.com/fairlead/fairlead/agent/broker/headers"
 	"github.com/fairlead/fairlead/client"
-	"github.com/fairlead/fairlead/internal/parse"
-	"github.com/fairlead/fairlead/internal/textfile"
+	"github.com/fairlead/fairlead/internal/base/parse"
+	"github.com/fairlead/fairlead/internal/base/textfile"
+	"github.com/fairlead/fairlead/internal/nats/headers"
 )
 
 // maxPayload is the largest payload that any queue can accept, in bytes.

@@ -14,7 +14,7 @@ import (
 
 	"github.com/fairlead/fairlead/cmd/internal/replay"
 	"github.com/fairlead/fairlead/config"
-	"github.com/fairlead/fairlead/internal/parse"
+	"github.com/fairlead/fairlead/internal/base/parse"
 )
 
 func (a *app) replayCommand() *cobra.Command {

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/fairlead/fairlead/client/clienttest"
-	"github.com/fairlead/fairlead/internal/expect"
+	"github.com/fairlead/fairlead/internal/testkit/expect"
 )
 
 func TestRerunCopiesEachJobOnceAndGoesOnAfterARefusal(t *testing.T) {

@@ -14,9 +14,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/fairlead/fairlead/agent/api"
-	"github.com/fairlead/fairlead/agent/broker/headers"
 	"github.com/fairlead/fairlead/client"
 	"github.com/fairlead/fairlead/config"
+	"github.com/fairlead/fairlead/internal/nats/headers"
 )
 
 func (a *app) schedulesCommand() *cobra.Command {

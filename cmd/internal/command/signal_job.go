@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/fairlead/fairlead/client"
-	"github.com/fairlead/fairlead/internal/parse"
+	"github.com/fairlead/fairlead/internal/base/parse"
 )
 
 func (a *app) signalCommand() *cobra.Command {

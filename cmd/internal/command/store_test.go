@@ -14,8 +14,8 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/fairlead/fairlead/agent/broker/embedded"
 	"github.com/fairlead/fairlead/config"
+	"github.com/fairlead/fairlead/internal/nats/embedded"
 )
 
 // embeddedStore starts an embedded server with five messages in each of the streams A and B.

@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/fairlead/fairlead/internal/spelling"
+	"github.com/fairlead/fairlead/internal/base/spelling"
 )
 
 // flagError converts a flag parsing error into a usage error. For an unknown flag, it suggests a similar one, because

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/fairlead/fairlead/config"
-	"github.com/fairlead/fairlead/internal/parse"
+	"github.com/fairlead/fairlead/internal/base/parse"
 )
 
 // loadConfig loads the configuration file at path, and prints its warnings to stderr. If the file is invalid, the error

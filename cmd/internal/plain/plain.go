@@ -9,7 +9,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/fairlead/fairlead/internal/safetext"
+	"github.com/fairlead/fairlead/internal/base/safetext"
 )
 
 // Text returns s with its unprintable characters escaped as in a Go string. These include newlines, escape sequences

@@ -15,8 +15,8 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/fairlead/fairlead/config"
-	"github.com/fairlead/fairlead/internal/expect"
-	"github.com/fairlead/fairlead/internal/testbinary"
+	"github.com/fairlead/fairlead/internal/testkit/expect"
+	"github.com/fairlead/fairlead/internal/testkit/testbinary"
 )
 
 // The tests in client/outbox/dbtest run this package on a real database.

@@ -8,9 +8,9 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/fairlead/fairlead/agent/journal"
-	"github.com/fairlead/fairlead/agent/queue"
 	"github.com/fairlead/fairlead/config"
+	"github.com/fairlead/fairlead/internal/core/journal"
+	"github.com/fairlead/fairlead/internal/core/queue"
 )
 
 // Options configures a replay: the number of workers, their load, and the queue's fair share settings.

@@ -14,7 +14,7 @@ import (
 	"golang.org/x/text/runes"
 	"golang.org/x/text/transform"
 
-	"github.com/fairlead/fairlead/internal/textfile"
+	"github.com/fairlead/fairlead/internal/base/textfile"
 )
 
 const (

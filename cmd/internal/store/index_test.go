@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/fairlead/fairlead/internal/expect"
+	"github.com/fairlead/fairlead/internal/testkit/expect"
 )
 
 // indexOf encodes an index with two subjects and one block, as the given version of NATS's format does.

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/fairlead/fairlead/agent/broker/embedded"
+	"github.com/fairlead/fairlead/internal/nats/embedded"
 )
 
 // Reserve locks the stores that contain streams, so that no embedded server can start on them until release is called.

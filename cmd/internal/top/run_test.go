@@ -8,7 +8,7 @@ import (
 	tea "charm.land/bubbletea/v2"
 
 	"github.com/fairlead/fairlead/agent/api"
-	"github.com/fairlead/fairlead/internal/expect"
+	"github.com/fairlead/fairlead/internal/testkit/expect"
 )
 
 func TestAFailedRefreshKeepsTheLastOverviewUntilTheNextOne(t *testing.T) {

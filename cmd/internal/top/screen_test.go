@@ -12,7 +12,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/cmd/internal/golden"
-	"github.com/fairlead/fairlead/internal/longtest"
+	"github.com/fairlead/fairlead/internal/testkit/longtest"
 )
 
 var noon = time.Date(2026, 11, 29, 12, 0, 0, 0, time.UTC)

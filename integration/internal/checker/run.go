@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/fairlead/fairlead/internal/running"
+	"github.com/fairlead/fairlead/internal/testkit/running"
 )
 
 const (

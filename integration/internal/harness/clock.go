@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/fairlead/fairlead/internal/bubble"
-	"github.com/fairlead/fairlead/internal/running"
+	"github.com/fairlead/fairlead/internal/testkit/bubble"
+	"github.com/fairlead/fairlead/internal/testkit/running"
 )
 
 var processTime = running.Start() // until the tests have ended

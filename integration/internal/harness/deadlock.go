@@ -14,7 +14,7 @@ import (
 )
 
 // DeadlockServer deadlocks a stream in the embedded server of a, which listens on the given address. It follows
-// agent/broker/testdata/purge_deadlock.go, and leaves the disk in working order. It needs prlimit.
+// internal/broker/testdata/purge_deadlock.go, and leaves the disk in working order. It needs prlimit.
 func DeadlockServer(t *testing.T, a *Agent, address string) {
 	t.Helper()
 	check := func(_ any, err error) {

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/fairlead/fairlead/agent/api"
-	"github.com/fairlead/fairlead/agent/journal"
+	"github.com/fairlead/fairlead/internal/core/journal"
 )
 
 // JournalYAML configures the queue "q" and the capsule "c" that a JournalFixture expects.

@@ -7,8 +7,8 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/fairlead/fairlead/internal/longtest"
-	"github.com/fairlead/fairlead/internal/testbinary"
+	"github.com/fairlead/fairlead/internal/testkit/longtest"
+	"github.com/fairlead/fairlead/internal/testkit/testbinary"
 )
 
 // Main sets these paths before any test runs.

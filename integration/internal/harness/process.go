@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/fairlead/fairlead/internal/testbinary"
+	"github.com/fairlead/fairlead/internal/testkit/testbinary"
 )
 
 // A Process is a program that a test has started. It is killed when the test ends, and its output is logged if the test

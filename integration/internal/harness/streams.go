@@ -12,7 +12,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/fairlead/fairlead/agent/journal"
+	"github.com/fairlead/fairlead/internal/core/journal"
 )
 
 // Publisher returns a function that publishes a message directly to JetStream, without an agent, and waits for the

@@ -16,8 +16,8 @@ import (
 	"github.com/fairlead/fairlead/agent"
 	"github.com/fairlead/fairlead/client"
 	"github.com/fairlead/fairlead/integration/internal/inprocess"
-	"github.com/fairlead/fairlead/internal/bubble"
-	"github.com/fairlead/fairlead/internal/memnet"
+	"github.com/fairlead/fairlead/internal/base/memnet"
+	"github.com/fairlead/fairlead/internal/testkit/bubble"
 )
 
 // These belong to the running virtual test, and are nil outside one. No other test of the same suite runs beside a

@@ -11,7 +11,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent"
 	"github.com/fairlead/fairlead/config"
-	"github.com/fairlead/fairlead/internal/memnet"
+	"github.com/fairlead/fairlead/internal/base/memnet"
 )
 
 // stopTimeout limits how long an agent can take to stop.

@@ -7,7 +7,7 @@ import (
 	"sync"
 
 	"github.com/fairlead/fairlead/config"
-	"github.com/fairlead/fairlead/internal/memnet"
+	"github.com/fairlead/fairlead/internal/base/memnet"
 )
 
 // host connects an agent to the in-memory network, as an implementation of agent.InProcess. It tracks the agent's

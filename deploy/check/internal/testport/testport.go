@@ -1,1 +1,1 @@
-../../../../internal/testport/testport.go
+../../../../internal/testkit/testport/testport.go

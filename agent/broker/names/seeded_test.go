@@ -1,3 +1,0 @@
-package names
-
-import _ "github.com/fairlead/fairlead/internal/seeded"

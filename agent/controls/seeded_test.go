@@ -1,3 +1,0 @@
-package controls
-
-import _ "github.com/fairlead/fairlead/internal/seeded"

@@ -1,3 +1,0 @@
-package history
-
-import _ "github.com/fairlead/fairlead/internal/seeded"

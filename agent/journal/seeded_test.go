@@ -1,3 +1,0 @@
-package journal
-
-import _ "github.com/fairlead/fairlead/internal/seeded"

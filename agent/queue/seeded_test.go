@@ -1,3 +1,0 @@
-package queue
-
-import _ "github.com/fairlead/fairlead/internal/seeded"

@@ -1,0 +1,155 @@
+package socket
+
+import (
+	"context"
+
+	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/internal/base/parse"
+	"github.com/fairlead/fairlead/internal/nats/wire"
+)
+
+// DeadLetters provides the bulk operations on dead letters that [Agent] lacks. It is safe for concurrent use. Errors
+// that clients can act on have the type *api.Error.
+type DeadLetters interface {
+	// DeadSummary groups the dead letters that q selects. q.Max must be set.
+	DeadSummary(ctx context.Context, queue string, q api.DeadQuery) (*api.DeadSummary, error)
+	// PurgeDeadMatching deletes the dead letters that a query selects.
+	PurgeDeadMatching(ctx context.Context, queue string, q api.DeadQuery) (*api.DeadPurged, error)
+}
+
+var errNoDeadLetters = newError(api.CodeNotFound, "this agent cannot summarise dead letters or purge them by filter")
+
+// handleListDead returns a page of the queue's dead letters that match the request's filters.
+func (x *exchange) handleListDead() (any, error) {
+	q, err := x.query.deadQuery(100)
+	if err != nil {
+		return nil, err
+	}
+	return x.Agent.Dead(x.r.Context(), x.queue.Name, q)
+}
+
+// handleDeadSummary returns a summary of the queue's matching dead letters, in groups.
+func (x *exchange) handleDeadSummary() (any, error) {
+	q, err := x.query.deadQuery(100)
+	if err != nil {
+		return nil, err
+	}
+	if x.DeadLetters == nil {
+		return nil, errNoDeadLetters
+	}
+	return x.DeadLetters.DeadSummary(x.r.Context(), x.queue.Name, q)
+}
+
+// handleGetDead returns the dead letter whose sequence number is in the path.
+func (x *exchange) handleGetDead() (any, error) {
+	seq, err := x.parseDeadSeq()
+	if err != nil {
+		return nil, err
+	}
+	return x.Agent.DeadLetter(x.r.Context(), x.queue.Name, seq)
+}
+
+// handleDropDead deletes the dead letter whose sequence number is in the path.
+func (x *exchange) handleDropDead() (any, error) {
+	seq, err := x.parseDeadSeq()
+	if err == nil {
+		err = x.Agent.DropDead(x.r.Context(), x.queue.Name, seq)
+	}
+	if err != nil {
+		return nil, err
+	}
+	x.writeNoContent()
+	return nil, nil
+}
+
+// parseDeadSeq parses the dead letter's sequence number from the request path.
+func (x *exchange) parseDeadSeq() (uint64, error) {
+	seq, err := parse.Sequence(x.names[1])
+	if err != nil {
+		return 0, badRequest("%.64q is not the sequence number of a dead letter: use a seq from the list of dead letters", x.names[1])
+	}
+	return seq, nil
+}
+
+// handlePurgeDead deletes the dead letters that match the request's filters. If the request selects a whole queue or a
+// whole tenant, they are deleted in one operation instead of one by one.
+func (x *exchange) handlePurgeDead() (any, error) {
+	switch q, err := x.query.deadQuery(0); {
+	case err != nil:
+		return nil, err
+	// A listing treats an empty reason as no filter, but that must not widen a purge.
+	case x.query.Has("reason") && q.Reason == "":
+		return nil, unknownReason("")
+	case q == api.DeadQuery{}:
+		return x.Agent.PurgeDead(x.r.Context(), x.queue.Name)
+	case q == api.DeadQuery{Key: q.Key}:
+		return x.Agent.PurgeDeadOf(x.r.Context(), x.queue.Name, *q.Key)
+	case x.DeadLetters == nil:
+		return nil, errNoDeadLetters
+	default:
+		return x.DeadLetters.PurgeDeadMatching(x.r.Context(), x.queue.Name, q)
+	}
+}
+
+// handleRetryDead puts the selected dead letters back into their queue. If every retry fails for the same reason, the
+// response has that error and its HTTP status.
+func (x *exchange) handleRetryDead() (any, error) {
+	const hint = `send {"seqs":[17,18]}, {"id":"order-17"} or {"all":true}. To change the priority of the retried jobs, add "priority". ` +
+		`With "id" or "all", you can also add these filters: "key", "reason", "kind", "since", "until", "error" and "group"`
+	var body deadRetryBody
+	if err := x.readCommand(&body, hint); err != nil {
+		return nil, err
+	}
+	r, err := body.request()
+	switch {
+	case err != nil:
+		return nil, err
+	case (r.All || r.ID != "") == (len(r.Seqs) > 0):
+		return nil, badRequest("the request must say which dead letters to retry, in one of three forms: %s", hint)
+	case len(r.Seqs) > maxDead:
+		return nil, badRequest("the seqs field can list at most %d sequence numbers: send fewer, or use {\"all\":true}", maxDead)
+	case len(r.Seqs) > 0 && (r.Query() != api.DeadQuery{} || r.Max != 0 || r.From != 0 || r.Until != 0 || !r.FailedUntil.IsZero()):
+		return nil, badRequest(`"seqs" cannot be combined with filters or paging: remove "key", "reason", "kind", "since", "until", "error", "group", "max" and "from"`)
+	case r.Max < 0:
+		return nil, badRequest(`"max" cannot be negative: use 0 for no limit`)
+	}
+	text, err := scalarText("priority", r.Priority)
+	if err != nil {
+		return nil, err
+	}
+	level, err := parseLevel(x.queue, text)
+	if err != nil {
+		return nil, err
+	}
+	v, err := x.Agent.RetryDead(x.r.Context(), x.queue.Name, r, level)
+	if err != nil {
+		return nil, err
+	}
+	// Jobs that were replaced do not end a bulk retry.
+	if e := commonError(v); e != nil && (e.Code != api.CodeReplaced || !r.All && v.Next == 0) {
+		x.writeJSON(e.Code.HTTPStatus(), struct {
+			Error *api.Error `json:"error"`
+			*api.DeadRetried
+		}{e, v})
+		return nil, nil
+	}
+	return v, nil
+}
+
+// commonError returns the first failure of a retry request if no dead letter was retried and all failures have the same
+// code. Otherwise it returns nil.
+func commonError(v *api.DeadRetried) *api.Error {
+	if v.Retried > 0 || len(v.Failed) == 0 {
+		return nil
+	}
+	first := v.Failed[0].Error
+	if v.Next > 0 && wire.IsTenantLimit(first.Reason) {
+		return nil // this tenant is full, but those on later pages may not be
+	}
+	for _, f := range v.Failed {
+		if f.Error.Code != first.Code {
+			return nil
+		}
+	}
+	return first
+}

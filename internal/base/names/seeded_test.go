@@ -1,0 +1,3 @@
+package names
+
+import _ "github.com/fairlead/fairlead/internal/testkit/seeded"

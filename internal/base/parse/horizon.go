@@ -1,0 +1,16 @@
+// This file says how far ahead a job can be put off. The clients in other languages each have a copy of both
+// limits, which the conformance tests check.
+
+package parse
+
+import "time"
+
+const (
+	// Horizon limits delays, start times, TTLs, snoozes, sleeps and waits for signals. It covers any ten years of the
+	// calendar, and has a day to spare for time zones and clocks.
+	Horizon = 3654 * 24 * time.Hour
+	// HorizonText is how messages name Horizon.
+	HorizonText = "ten years (3654d)"
+	// OlderHorizon is the limit of agents up to 0.8.0 for all of these but the TTL.
+	OlderHorizon = 365 * 24 * time.Hour
+)

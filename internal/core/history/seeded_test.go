@@ -1,0 +1,3 @@
+package history
+
+import _ "github.com/fairlead/fairlead/internal/testkit/seeded"

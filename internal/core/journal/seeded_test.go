@@ -1,0 +1,3 @@
+package journal
+
+import _ "github.com/fairlead/fairlead/internal/testkit/seeded"

@@ -1,0 +1,3 @@
+package queue
+
+import _ "github.com/fairlead/fairlead/internal/testkit/seeded"

@@ -1,0 +1,131 @@
+package leader
+
+import (
+	"time"
+
+	"github.com/fairlead/fairlead/internal/core/journal"
+	"github.com/fairlead/fairlead/internal/core/queue"
+)
+
+// Room is a publisher's request for free capacity, after the queue has refused its message because of a limit.
+type Room struct {
+	queue.Newcomer
+	Evict bool `json:"evict,omitempty"` // the leader may evict waiting jobs
+}
+
+// Refusal says why the leader cannot free capacity for a message.
+type Refusal string
+
+// Full means that eviction is not allowed, or that no job is waiting. LowerThanAll means that all waiting jobs have a
+// higher priority than the new one.
+const (
+	Full         Refusal = "full"
+	LowerThanAll Refusal = "lower_than_all"
+)
+
+// evictor holds the leader's state for freeing capacity for publishers whose messages exceeded a queue limit.
+type evictor struct {
+	capacityRequests []*capacityRequest
+	evicting         bool
+}
+
+// capacityRequest is a [Room] request that has not been answered yet.
+type capacityRequest struct {
+	Room
+	reply func(*Answer)
+	last  uint64 // the stream's last sequence when no job could be evicted; 0 if not fetched
+	busy  bool   // a stream request or a timer is pending
+}
+
+// freeCapacity serves the pending requests for capacity, in order. It removes finished messages if there are any.
+// Otherwise it evicts waiting jobs if the request allows that, or refuses the request.
+func (l *leader) freeCapacity() {
+	for len(l.capacityRequests) > 0 && !l.cleaning && !l.evicting && !l.listing {
+		// A tenant at its share has just had a cleanup, and other tenants' finished jobs would keep its request from ending.
+		if l.q.State().Remains.Len() > 0 && !l.capacityRequests[0].SameKey {
+			requests := l.capacityRequests
+			l.capacityRequests = nil
+			for _, r := range requests {
+				l.afterCleanup = append(l.afterCleanup, func() { r.reply(l.stampAnswer(Answer{})) })
+			}
+			l.startCleanup(true)
+			return
+		}
+		r := l.capacityRequests[0]
+		refused := func(why Refusal) {
+			l.capacityRequests = l.capacityRequests[1:]
+			r.reply(l.stampAnswer(Answer{Refused: why}))
+		}
+		if !r.Evict {
+			refused(Full)
+			continue
+		}
+		victims, verdict := l.q.Evictable(l.w.Now(), r.Newcomer)
+		switch verdict {
+		case queue.Freed: // the next iteration removes the finished message
+		case queue.Unread:
+			l.prefetch()
+			return
+		case queue.Ranked, queue.AllInHand:
+			if !l.isCaughtUpFor(r) {
+				return
+			}
+			refused(map[queue.Verdict]Refusal{queue.Ranked: LowerThanAll, queue.AllInHand: Full}[verdict])
+		default:
+			l.capacityRequests = l.capacityRequests[1:]
+			l.evict(victims, r.reply)
+		}
+	}
+}
+
+// isCaughtUpFor reports whether the leader knows enough to refuse a publisher's request for capacity, after finding no
+// job to evict. The leader must first know of every message that was in the stream at that point, because a message
+// that it does not know of yet might be evictable. If the result is false, leader.freeCapacity is scheduled to run
+// again.
+func (l *leader) isCaughtUpFor(r *capacityRequest) bool {
+	if r.last > 0 && l.q.Known() >= r.last {
+		return true
+	}
+	if r.busy { // this runs after every event, and only one retry loop may exist
+		return false
+	}
+	r.busy = true
+	again := l.unlessStopped(func() {
+		r.busy = false
+		l.freeCapacity()
+	})
+	if r.last > 0 {
+		l.w.After(time.Millisecond, again)
+		return false
+	}
+	l.w.Look(func(ends Ends, err error) {
+		if err != nil {
+			l.w.After(l.m.retryDelay(), again)
+			return
+		}
+		r.last = max(ends.Last, 1)
+		l.w.After(time.Millisecond, again)
+	})
+	return false
+}
+
+// evict ends the given waiting jobs to free capacity. They become dead letters if the queue is configured to keep
+// evicted jobs. evict replies once the jobs are removed from the stream.
+func (l *leader) evict(victims []*queue.Message, reply func(*Answer)) {
+	l.evicting = true
+	dead := l.q.Definition().DeadLetters
+	seqs := make([]uint64, len(victims))
+	for i, m := range victims {
+		if seqs[i] = m.Seq; dead.Enabled && dead.Evicted {
+			l.q.DeadLetter(m, journal.Evicted)
+		} else {
+			l.q.Remove(m, journal.Evicted)
+		}
+	}
+	l.commit(nil)
+	l.whenFinished(&finishWaiter{seqs: seqs, then: func() {
+		l.evicting = false
+		l.afterCleanup = append(l.afterCleanup, func() { reply(l.stampAnswer(Answer{})) })
+		l.startCleanup(true)
+	}})
+}

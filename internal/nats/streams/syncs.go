@@ -1,0 +1,177 @@
+package streams
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/fairlead/fairlead/internal/nats/wire"
+)
+
+// NATS tells no ordinary account whether it syncs each write, so this file measures that. In a stream with one replica,
+// a server stamps a message, writes it, syncs it if it does so at all, and only then stamps the next. So one short gap
+// between two timestamps proves that there was no sync. Load can only make a gap longer.
+//
+// Only overwrites count, because a server may let the first writes of several subjects share a sync.
+
+const (
+	// syncKeys is the number of writes in one burst.
+	syncKeys = 16
+	// A gap below unsyncedGap is too short for any disk. A server whose gaps all reach syncedGap counts as one that syncs.
+	unsyncedGap = 10 * time.Microsecond
+	syncedGap   = 60 * time.Microsecond
+	// maxBursts limits the bursts of a measurement whose gaps lie between those two, as they can on a busy machine.
+	maxBursts = 8
+	// firstUnreadServer is the oldest nats-server whose source has not been checked for the order of stamps and syncs.
+	firstUnreadServer = "2.16.0"
+	// serverVersionKey is the key in a stream's metadata under which the stream's server reports its version.
+	serverVersionKey = "_nats.ver"
+	// syncCheckTimeout limits a whole measurement, and syncRetryPause is the time between two of its tries.
+	syncCheckTimeout = 6 * time.Second
+	syncRetryPause   = 100 * time.Millisecond
+)
+
+// ErrUnsynced reports that an external server confirms writes before they are on disk. Its text gives the ways out.
+var ErrUnsynced = errors.New(`the NATS server confirms writes before they are on disk, so a power cut would lose confirmed jobs. ` +
+	`Put "sync_interval: always" into the jetstream block of each server, and restart it. A store on tmpfs looks the same, whatever the setting. ` +
+	`To accept the risk, set "nats.allow_unsynced: true", or FAIRLEAD_ALLOW_UNSYNCED=1 in the environment`)
+
+// Syncs says whether a server syncs each write before it confirms it.
+type Syncs int
+
+// The results of a measurement.
+const (
+	SyncsUnknown Syncs = iota
+	SyncsAlways
+	SyncsLater
+)
+
+// ErrMeasureLater marks the error of a measurement that may succeed later, because NATS has not answered or the bucket is
+// not set up yet.
+var ErrMeasureLater = errors.New("NATS is not ready for a measurement")
+
+// errClustered means that the bucket cannot be used for a measurement, because it belongs to a cluster.
+var errClustered = errors.New("NATS runs as a cluster")
+
+// MeasureSyncs finds out whether NATS syncs each write. On a single server it writes to the coordination bucket. If
+// that is not possible, it uses a temporary stream, provided that mayCreate returns true. In a cluster, that stream
+// shows only one server, so the result is never SyncsAlways there.
+//
+// It blocks for a few seconds at most. An error comes with SyncsUnknown, and says why nothing could be measured.
+func (s *Streams) MeasureSyncs(ctx context.Context, mayCreate func() bool) (Syncs, error) {
+	ctx, cancel := context.WithTimeout(ctx, syncCheckTimeout)
+	defer cancel()
+	syncs, err := s.measureInBucket(ctx)
+	if clustered := errors.Is(err, errClustered); err != nil && ctx.Err() == nil && !s.Fixed && mayCreate() {
+		if syncs, err = s.measureInTemporaryStream(ctx); clustered && syncs == SyncsAlways {
+			syncs = SyncsUnknown
+		}
+	}
+	if err != nil && isPassing(err) {
+		err = fmt.Errorf("%w: %w", ErrMeasureLater, err)
+	}
+	return syncs, err
+}
+
+// syncProbe is a place in which syncs can be measured: a stream that keeps one message for each subject.
+type syncProbe struct {
+	prefix string // of the subjects
+	header nats.Header
+	// storedTimes returns the server's timestamps of the given writes, in the same order.
+	storedTimes func(context.Context, []probeWrite) ([]time.Time, error)
+}
+
+// probeWrite is a confirmed write of a measurement.
+type probeWrite struct {
+	subject string
+	seq     uint64
+}
+
+// checkMeasurable returns an error if the timestamps of a stream would not show whether its server syncs.
+func (s *Streams) checkMeasurable(c jetstream.StreamConfig) error {
+	version := c.Metadata[serverVersionKey] // behind a leaf node, this is not the connected server
+	if version == "" {
+		version = s.wire.NC.ConnectedServerVersion()
+	}
+	switch {
+	case !wire.IsOlderVersion(version, firstUnreadServer):
+		return fmt.Errorf("this release cannot measure the syncs of nats-server %s", version)
+	case c.Storage != jetstream.FileStorage || c.PersistMode == jetstream.AsyncPersistMode || c.MaxMsgsPerSubject != 1:
+		return fmt.Errorf("the settings of stream %s allow no measurement", c.Name)
+	}
+	return nil
+}
+
+// measure writes keys that nobody else uses, and judges the server by how fast it overwrites them.
+func (s *Streams) measure(ctx context.Context, p syncProbe) (Syncs, error) {
+	subjects, id := make([]string, syncKeys), rand.Text()[:12]
+	for i := range subjects {
+		subjects[i] = p.prefix + id + "-" + strconv.Itoa(i)
+	}
+	if _, err := s.writeBurst(ctx, subjects, p.header); err != nil {
+		return SyncsUnknown, err
+	}
+	for range maxBursts {
+		writes, err := s.writeBurst(ctx, subjects, p.header)
+		if err != nil {
+			return SyncsUnknown, err
+		}
+		times, err := p.storedTimes(ctx, writes)
+		if err != nil {
+			return SyncsUnknown, err
+		}
+		if syncs, final := judgeTimes(times); final {
+			return syncs, nil
+		}
+	}
+	return SyncsUnknown, nil
+}
+
+// judgeTimes returns what the timestamps of one burst show, and false if another burst may show more. A gap that is not
+// positive proves nothing, because the server's clock may be coarse, or may have been set back.
+func judgeTimes(times []time.Time) (syncs Syncs, final bool) {
+	var gaps []time.Duration
+	for i := 1; i < len(times); i++ {
+		if gap := times[i].Sub(times[i-1]); gap > 0 {
+			gaps = append(gaps, gap)
+		}
+	}
+	switch {
+	case len(gaps) == 0:
+		return SyncsUnknown, true
+	case slices.Min(gaps) < unsyncedGap:
+		return SyncsLater, true
+	case slices.Min(gaps) >= syncedGap && len(gaps) == len(times)-1:
+		return SyncsAlways, true
+	}
+	return SyncsUnknown, false
+}
+
+// writeBurst sends one message to each subject without a pause, and then waits for all answers.
+func (s *Streams) writeBurst(ctx context.Context, subjects []string, header nats.Header) ([]probeWrite, error) {
+	writes, answers := make([]probeWrite, len(subjects)), make(chan error, len(subjects))
+	for i, subject := range subjects {
+		s.wire.Write(&nats.Msg{Subject: subject, Header: header}, func(ack wire.PubAck, err error) {
+			writes[i] = probeWrite{subject, ack.Sequence}
+			answers <- err
+		})
+	}
+	for range subjects {
+		select {
+		case err := <-answers:
+			if err != nil {
+				return nil, err
+			}
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+	return writes, nil
+}

@@ -1,0 +1,3 @@
+package controls
+
+import _ "github.com/fairlead/fairlead/internal/testkit/seeded"

@@ -1,0 +1,130 @@
+package provision
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/fairlead/fairlead/config"
+	"github.com/fairlead/fairlead/internal/nats/streams"
+	"github.com/fairlead/fairlead/internal/nats/wire"
+	"github.com/fairlead/fairlead/internal/service/node"
+)
+
+// remeasureInterval is the time after which a measurement is repeated on the same connection, if it got no answer or
+// keeps the agent from serving. The other servers of a cluster can be restarted while the agent stays connected.
+const remeasureInterval = time.Minute
+
+// syncCheck holds what the agent knows about the syncs of an external server.
+type syncCheck struct {
+	connectedAtStart bool         // set by Start
+	result           atomic.Int32 // a streams.Syncs
+	checked          atomic.Bool  // the server was measured once, or needs no measurement
+
+	// These describe the last measurement. Only the reconciler's main goroutine uses them.
+	at         time.Time // zero before the first
+	reconnects uint64    // the connection's count
+	answered   bool
+	inBucket   bool // it needed no temporary stream
+}
+
+// Syncs returns whether the external server syncs each write, according to the latest measurement. It does not block.
+func (r *Reconciler) Syncs() streams.Syncs { return streams.Syncs(r.syncs.result.Load()) }
+
+// SyncProblem returns [streams.ErrUnsynced] if the server is known not to sync, and the configuration does not allow
+// that. It does not block.
+func (r *Reconciler) SyncProblem() error {
+	if r.Syncs() == streams.SyncsLater && !r.node.Settings().NATS.AllowUnsynced {
+		return streams.ErrUnsynced
+	}
+	return nil
+}
+
+// PublishRefusal returns an error that wraps [wire.ErrUnavailable] while the agent refuses the server, or has yet to
+// measure it. Without it, an agent that is not ready would still confirm jobs. It does not block.
+func (r *Reconciler) PublishRefusal() error {
+	switch {
+	case node.IsClosed(r.ready) || r.node.Settings().NATS.AllowUnsynced || !r.node.Client.Connected():
+		return nil
+	case r.SyncProblem() != nil:
+		return wire.Explain(wire.ErrUnavailable, "%s", streams.ErrUnsynced)
+	case !r.syncs.checked.Load():
+		return wire.Explain(wire.ErrUnavailable, "the agent is still checking that NATS syncs its writes: try again in a moment")
+	}
+	return nil
+}
+
+// checkSyncs measures an external server if that is due, and returns an error if the agent must not begin to serve.
+// A refusal is fatal if NATS was reachable at the start, because somebody may then be waiting for the result. An agent
+// that already serves only logs it. added lists the queues that are about to be created.
+func (r *Reconciler) checkSyncs(ctx context.Context, added []config.Queue) error {
+	server := r.node.Settings().NATS
+	if server.Embedded != nil || !slices.ContainsFunc(r.node.Group.Definitions(), config.Queue.IsOnDisk) {
+		r.syncs.checked.Store(true)
+		return nil
+	}
+	serves := node.IsClosed(r.ready)
+	creates := !server.AllowUnsynced && !r.options.NoSetup && slices.ContainsFunc(added, config.Queue.IsOnDisk)
+	due := r.isMeasurementDue(serves, creates)
+	if due {
+		if err := r.measureSyncs(ctx, creates || !serves && r.SyncProblem() != nil); err != nil && !serves {
+			return err
+		}
+	}
+	r.syncs.checked.Store(true)
+	refusal := r.SyncProblem()
+	switch {
+	case refusal == nil:
+	case serves:
+		if due {
+			r.node.Log.Warn("NATS does not sync its writes", "problem", refusal)
+		}
+		return nil
+	case r.syncs.connectedAtStart:
+		r.options.Fail(refusal)
+	}
+	return refusal
+}
+
+// isMeasurementDue reports whether the last measurement is outdated or has left the question open.
+func (r *Reconciler) isMeasurementDue(serves, creates bool) bool {
+	c := &r.syncs
+	old := time.Since(c.at) >= remeasureInterval
+	switch {
+	case c.at.IsZero() || c.reconnects != r.node.Client.Connection().Reconnects:
+		return true
+	case !c.answered:
+		return old || !serves
+	case r.SyncProblem() != nil:
+		return old && !serves
+	}
+	return creates && !c.inBucket
+}
+
+// measureSyncs measures the server, and stores the result. It fails only if the connection is down. If NATS does not
+// answer, a refusal stays in force.
+func (r *Reconciler) measureSyncs(ctx context.Context, mayCreate bool) error {
+	c, client := &r.syncs, r.node.Client
+	connection := client.Connection()
+	if !connection.Connected {
+		return wire.ErrUnavailable
+	}
+	inBucket := true
+	result, err := client.Streams.MeasureSyncs(ctx, func() bool {
+		inBucket = false
+		return mayCreate
+	})
+	if err != nil && !client.Connected() {
+		return wire.ErrUnavailable
+	}
+	if err != nil {
+		r.node.Log.Debug("the syncs of NATS were not measured", "reason", err)
+	}
+	c.at, c.reconnects, c.answered, c.inBucket = time.Now(), connection.Reconnects, !errors.Is(err, streams.ErrMeasureLater), inBucket
+	if c.answered || r.Syncs() != streams.SyncsLater {
+		c.result.Store(int32(result))
+	}
+	return nil
+}

@@ -1,0 +1,68 @@
+package repair
+
+import (
+	"cmp"
+	"context"
+	"math"
+	"sync/atomic"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/internal/nats/deadletters"
+)
+
+// Purge deletes the dead letters that match q individually, the oldest first. If q.Max is set, it stops after that many
+// and returns a cursor for the rest. The result is never nil, and counts the deleted letters even after an error.
+func (s *Service) Purge(ctx context.Context, q api.DeadQuery) (*api.DeadPurged, error) {
+	result := new(api.DeadPurged)
+	from, err := parseCursor(q.After)
+	if err != nil {
+		return result, err
+	}
+	last, err := s.Broker.Dead.Last(ctx, s.Queue.Name)
+	if err != nil {
+		return result, s.BrokerError(err)
+	}
+	for left := cmp.Or(q.Max, math.MaxInt); left > 0; {
+		limit := min(left, pageSize)
+		page, err := s.findUpTo(ctx, deadletters.FilterOf(q), from, last, limit)
+		if err != nil {
+			return result, s.BrokerError(err)
+		}
+		deleted, err := s.deleteAll(ctx, page)
+		result.Purged += deleted
+		if err != nil || len(page) < limit {
+			return result, s.BrokerError(err)
+		}
+		left -= limit
+		from = page[limit-1].Position + 1
+	}
+	if from <= last {
+		result.Next = formatCursor(from)
+	}
+	return result, nil
+}
+
+// deleteAll deletes the dead letters in page concurrently, and returns how many of them still existed. It starts no
+// further delete after an error.
+func (s *Service) deleteAll(ctx context.Context, page []*deadletters.Letter) (uint64, error) {
+	var deleted atomic.Uint64
+	deletes, stopped := errgroup.WithContext(ctx)
+	deletes.SetLimit(batchSize)
+	for _, d := range page {
+		s.AwaitBackups(ctx)
+		deletes.Go(func() error {
+			if err := stopped.Err(); err != nil {
+				return err
+			}
+			removed, err := s.Broker.Dead.DropAt(ctx, s.Queue.Name, d.Position)
+			if removed {
+				deleted.Add(1)
+			}
+			return err
+		})
+	}
+	err := deletes.Wait()
+	return deleted.Load(), err
+}
