@@ -30,10 +30,10 @@ test: ## the quick tests, the real binary included
 long: ## the quick tests and the long ones, as in CI
 	LONG_TESTS=1 $(GO_TEST) -tags long -timeout 30m ./...
 
-releases: ## the programs and rolling upgrades of every release; CI runs those of the first and the last two
-	ALL_TESTS=1 LONG_TESTS=1 $(GO_TEST) -tags long -count=1 -timeout 45m ./integration/upgrade ./clients/released
+releases: ## upgrade from the real program of every release; CI builds the last two, and opens recorded stores of all
+	ALL_TESTS=1 LONG_TESTS=1 $(GO_TEST) -tags long -count=1 -timeout 45m ./integration/upgrade
 
-stores: ## record a store of each release that has none in integration/upgrade/testdata/stores
+stores: ## record the stores that integration/upgrade/testdata/stores lacks
 	ALL_TESTS=1 LONG_TESTS=1 $(GO_TEST) -tags long -count=1 -timeout 45m -run '^TestRecordedStores' ./integration/upgrade -record
 
 short: ## the quick tests outside integration/

@@ -46,7 +46,7 @@ func runRefused(i harness.Identity, t *testing.T, advice string) {
 func TestAMixedFleetOutgrowsTheDefaultConsumerLimit(t *testing.T) {
 	harness.Slow(t)
 	harness.Parallel(t)
-	old := harness.ReleasedAgent(t, harness.JournalV1)
+	old := harness.ReleasedAgent(t, harness.PreviousRelease)
 	for name, binaries := range map[string][]string{"new bucket": {harness.Fairlead, old, old, harness.Fairlead}, "old bucket": {old, old, harness.Fairlead, old}} {
 		t.Run(name, func(t *testing.T) {
 			server := harness.StartNATSWith(t, twoConsumers)
@@ -74,7 +74,7 @@ func TestSetupLiftsOnlyTheDefaultConsumerLimit(t *testing.T) {
 		harness.PermissionsOf(t, fleetQueues, "--setup"), harness.PermissionsOf(t, fleetQueues)), nats.UserInfo("owner", "owner"))
 	as := func(user string) harness.Identity { return harness.NewUserIdentity(t, user, server.URL, fleetQueues) }
 	as("setup").MustSetUp(t)
-	limitBucketConsumers(server, -1) // as earlier releases made it
+	limitBucketConsumers(server, -1) // as in a store of 0.2.0
 	as("a").RunWithSetup(t)          // they may not change the bucket, and still work
 	as("b").RunWithSetup(t)
 	third := as("c")

@@ -30,7 +30,7 @@ func heartbeatWatchers(s *harness.NATSServer) (n int) {
 func TestPriorityAndLeasesThroughTheRelay(t *testing.T) {
 	harness.Slow(t)
 	harness.Parallel(t)
-	released, server := harness.ReleasedAgent(t, harness.JournalV1), harness.StartNATS(t)
+	released, server := harness.ReleasedAgent(t, harness.PreviousRelease), harness.StartNATS(t)
 	join := func(id, binary string, priority int) *harness.Agent {
 		return harness.StartAgent(t, harness.Settings{ID: id, Binary: binary, NATS: server.URL, YAML: fmt.Sprintf(`
 coordination: {heartbeat_interval: 500ms, stale_after: 3s, lease_ttl: 3s}
@@ -42,7 +42,7 @@ capsules: [{name: main, queues: [plain, strict], consumer_priority: %d}]`, prior
 		follower = join(fmt.Sprint("new", i), "", 0)
 	}
 	old := join("old", released, 10)
-	harness.Eventually(t, "only relay, standbys and the released agent watch heartbeats", harness.Timeout, func() bool { return heartbeatWatchers(server) == 4 })
+	harness.Eventually(t, "only the relay and its standbys watch heartbeats", harness.Timeout, func() bool { return heartbeatWatchers(server) == 3 })
 	low := follower.App("main")
 	follower.Publish("strict", "first")
 	low.Take(1, 1)

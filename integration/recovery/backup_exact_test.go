@@ -176,33 +176,22 @@ func TestABackupThatMayBeIncompleteSaysSo(t *testing.T) {
 	harness.Slow(t)
 	harness.Parallel(t)
 	printed, _, _ := harness.Command(t, nil, "permissions", "--config", harness.WriteConfig(t, harness.Settings{NATS: "nats://127.0.0.1:1", YAML: restlessQueues}), "--backup")
-	users := fmt.Sprintf("authorization: {users: [{user: owner, password: owner}\n{user: new, password: new, %s}\n{user: old, password: old, %s}\n]}\n",
-		printed, strings.Replace(printed, "$KV.", "unused.", 1))
-	for name, c := range map[string]struct{ release, user, says string }{
-		"the old permissions": {"", "old:old@", "fairlead permissions --backup"},
-		"an older leader":     {"355ce08d", "new:new@", "older than 0.6.0"},
-	} {
-		t.Run(name, func(t *testing.T) {
-			harness.Parallel(t)
-			server := harness.StartNATSWith(t, users, nats.UserInfo("owner", "owner"))
-			s := harness.Settings{NATS: `"` + strings.Replace(server.URL, "//", "//owner:owner@", 1) + `"`, YAML: restlessQueues}
-			if c.release != "" {
-				s.Binary = harness.ReleasedAgent(t, c.release)
-			}
-			app := startChurningApp(harness.StartAgent(t, s))
-			dir, stderr, code := backUpOverSlowLink(t, server, c.user)
-			if code != 1 || !strings.Contains(stderr, "may lack jobs") || !strings.Contains(stderr, c.says) {
-				t.Errorf("exit code %d: %s", code, stderr)
-			}
-			app.stop()
-			if _, stderr, code = backUpOverSlowLink(t, server, c.user); code != 0 {
-				t.Errorf("with only the schedules at work, the exit code is %d: %s", code, stderr)
-			}
-			file := harness.WriteConfig(t, harness.Settings{NATS: startEmptyServer(server).URL, YAML: restlessQueues})
-			if _, stderr, code = harness.Command(t, nil, "backup", "restore", dir, "--config", file); code != 0 || !strings.Contains(stderr, "may lack jobs") {
-				t.Errorf("restore: exit code %d: %s", code, stderr)
-			}
-		})
+	users := fmt.Sprintf("authorization: {users: [{user: owner, password: owner}\n{user: old, password: old, %s}\n]}\n",
+		strings.Replace(printed, "$KV.", "unused.", 1))
+	server := harness.StartNATSWith(t, users, nats.UserInfo("owner", "owner"))
+	s := harness.Settings{NATS: `"` + strings.Replace(server.URL, "//", "//owner:owner@", 1) + `"`, YAML: restlessQueues}
+	app := startChurningApp(harness.StartAgent(t, s))
+	dir, stderr, code := backUpOverSlowLink(t, server, "old:old@")
+	if code != 1 || !strings.Contains(stderr, "may lack jobs") || !strings.Contains(stderr, "fairlead permissions --backup") {
+		t.Errorf("exit code %d: %s", code, stderr)
+	}
+	app.stop()
+	if _, stderr, code = backUpOverSlowLink(t, server, "old:old@"); code != 0 {
+		t.Errorf("with only the schedules at work, the exit code is %d: %s", code, stderr)
+	}
+	file := harness.WriteConfig(t, harness.Settings{NATS: startEmptyServer(server).URL, YAML: restlessQueues})
+	if _, stderr, code = harness.Command(t, nil, "backup", "restore", dir, "--config", file); code != 0 || !strings.Contains(stderr, "may lack jobs") {
+		t.Errorf("restore: exit code %d: %s", code, stderr)
 	}
 }
 

@@ -123,11 +123,8 @@ func startCheckedFleet(t *testing.T, plan checker.Plan, binary string) *checkedF
 			network.Change(harness.LinkState{Delay: plan.Distance})
 			url = network.URL
 		}
-		f.files[i] = harness.Settings{NATS: url, Dir: harness.TempDir(t), Binary: binary,
+		f.files[i] = harness.Settings{NATS: url, Dir: harness.TempDir(t), Binary: binary, Flags: []string{"--sigint-restarts"},
 			YAML: fmt.Sprintf("agent: {id: %s, drain_timeout: 100ms}\n%s", checker.AgentID(i), plan.Settings())}
-		if os.Getenv("FAIRLEAD_RELEASE") == "" {
-			f.files[i].Flags = []string{"--sigint-restarts"}
-		}
 		f.agents[i] = harness.StartAgent(t, f.files[i])
 	}
 	return f

@@ -56,7 +56,7 @@ func wantTheReportDone(t *testing.T, a *harness.Agent) {
 func TestARestoredEndSurvivesARollback(t *testing.T) {
 	harness.Slow(t)
 	harness.Parallel(t)
-	server, released := harness.StartNATS(t), harness.ReleasedAgent(t, harness.WithOutbox)
+	server, released := harness.StartNATS(t), harness.ReleasedAgent(t, harness.PreviousRelease)
 	killBetweenWrites(t, server)
 	successor := harness.StartAgent(t, harness.Settings{NATS: server.URL, YAML: lockedQueue})
 	wantTheReportDone(t, successor)
@@ -64,11 +64,10 @@ func TestARestoredEndSurvivesARollback(t *testing.T) {
 	wantTheReportDone(t, harness.StartAgent(t, harness.Settings{NATS: server.URL, Binary: released, YAML: lockedQueue}))
 }
 
-// The history may lack the job, as upgrading.md says. The job is finished all the same, and its lock is free.
 func TestARollbackRightAfterAKillRunsNoAckedJobAgain(t *testing.T) {
 	harness.Slow(t)
 	harness.Parallel(t)
-	server, released := harness.StartNATS(t), harness.ReleasedAgent(t, harness.WithOutbox)
+	server, released := harness.StartNATS(t), harness.ReleasedAgent(t, harness.PreviousRelease)
 	killBetweenWrites(t, server)
 	app := harness.StartAgent(t, harness.Settings{NATS: server.URL, Binary: released, YAML: lockedQueue}).App("q")
 	harness.Equal(t, "the next job", app.Take(1, 1)[0].ID, "next")

@@ -36,8 +36,8 @@ queues:
 capsules:
   - {name: main, queues: [%sordered, fair, plain], concurrency: 100}
 `
-	// Every fourth seed uses only the settings of the oldest release with a journal.
-	tortureOldest   = "fair_share: true"
+	// Every fourth seed uses plain fair shares, without schedules and events.
+	torturePlain    = "fair_share: true"
 	tortureIsolated = "fair_share: {by: time}, timeout: 20s, history: 1h, limits: {in_flight: 16, headroom: 1, rate: 500/s}"
 
 	tortureFaultsByDefault = 8
@@ -111,19 +111,12 @@ func TestTorture(t *testing.T) {
 		r.waitUpTo(time.Second)
 	}
 	r.cluster.AwaitHealthy()
-	if os.Getenv("FAIRLEAD_RELEASE") != harness.JournalV1 { // it cannot snooze
-		r.awaitEveryOperation()
-	}
-	var backup *tortureBackup
-	if os.Getenv("FAIRLEAD_RELEASE") == "" { // no release can hold its jobs for an exact backup
-		backup = r.backUp()
-	}
+	r.awaitEveryOperation()
+	backup := r.backUp()
 	stop()
 	publishers.Wait()
 	r.checkJobs(faults)
-	if backup != nil {
-		r.checkRestore(backup)
-	}
+	r.checkRestore(backup)
 }
 
 func startTorture(t *testing.T) *torture {
@@ -131,8 +124,8 @@ func startTorture(t *testing.T) *torture {
 	if commit != "" {
 		binary = harness.ReleasedAgent(t, commit)
 	}
-	if commit == harness.JournalV1 || harness.Seed()%4 == 0 {
-		extra = tortureOldest
+	if harness.Seed()%4 == 0 {
+		extra = torturePlain
 	}
 	r := &torture{t: t, random: rand.New(rand.NewPCG(harness.Seed(), 0)), cluster: harness.StartCluster(t), tap: newWiretap(), log: filepath.Join(harness.TempDir(t), "succeeded")}
 	r.cluster.Auth = []nats.Option{nats.MaxReconnects(-1), nats.ReconnectWait(100 * time.Millisecond)}
@@ -141,7 +134,7 @@ func startTorture(t *testing.T) *torture {
 		t.Fatal(err)
 	}
 	yaml := fmt.Sprintf(tortureFile, extra, "", "")
-	if extra != tortureOldest && commit != harness.WithJobTable && commit != harness.WithErasures {
+	if extra != torturePlain {
 		r.feeds = new(feedAccounts)
 		yaml = fmt.Sprintf(tortureFile, extra, tortureFeedQueues, tickQueue+", "+strings.Join(tortureSubscribers, ", ")+", ")
 	}

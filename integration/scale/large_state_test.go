@@ -90,12 +90,7 @@ func TestAReloadOfLimitsDelaysNoPull(t *testing.T) {
 func TestAReleasedAgentTakesOverALargeSnapshot(t *testing.T) {
 	harness.Slow(t)
 	harness.Parallel(t)
-	for _, commit := range harness.JournalReleases {
-		t.Run(commit, func(t *testing.T) { takeOverALargeSnapshot(t, harness.ReleasedAgent(t, commit)) })
-	}
-}
-
-func takeOverALargeSnapshot(t *testing.T, released string) {
+	released := harness.ReleasedAgent(t, harness.PreviousRelease)
 	const jobs, rounds = 12_000, 5
 	s := harness.NewJournalFixture(t, "", strings.Replace(harness.JournalYAML, "name: q", "name: q, retry: {max_attempts: 100}", 1))
 	s.Agent.Batch("q", harness.BatchJobs(jobs, "failing", harness.BatchJob{})...)

@@ -4,6 +4,7 @@ package upgrade
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -11,47 +12,51 @@ import (
 	"github.com/fairlead/fairlead/integration/internal/harness"
 )
 
+const singleConsumerFile = "queues: [{name: q, single_active_consumer: true}]\n"
+
 // An earlier holder's clock was a day ahead. So no clock keeps the fence from falling, and only the lease's record can.
-func TestTheFenceNeverFallsInAnUpgradeOrARollback(t *testing.T) {
-	harness.Slow(t)
-	harness.Parallel(t)
-	server, released := harness.StartNATS(t), harness.ReleasedAgent(t, harness.WithAdoption)
-	var last uint64
-	for i, binary := range []string{harness.Fairlead, released, harness.Fairlead} {
-		a := harness.StartAgent(t, harness.Settings{NATS: server.URL, Binary: binary, YAML: "queues: [{name: q, single_active_consumer: true}]\n"})
+var leaseFence = storeCase{
+	name: "fence", writers: releasesSince(harness.WithAdoption, harness.WithReservedFences),
+	leave: func(s *stage) {
+		a := s.start(singleConsumerFile)
 		a.Publish("q", "")
-		if i == 0 {
-			last = uint64(time.Now().Add(24 * time.Hour).UnixMicro())
-			bucket, err := server.JetStream().KeyValue(t.Context(), "fairlead")
-			if err == nil {
-				_, err = bucket.Put(t.Context(), "lease.q", fmt.Appendf(nil, `{"holder":"x","boot":"x","released":true,"fence":%d,"ttl":1000000000}`, last))
-			}
-			if err != nil {
-				t.Fatal(err)
-			}
+		s.Numbers["fence"] = uint64(time.Now().Add(24 * time.Hour).UnixMicro())
+		bucket, err := s.server.JetStream().KeyValue(s.t.Context(), "fairlead")
+		if err == nil {
+			_, err = bucket.Put(s.t.Context(), "lease.q", fmt.Appendf(nil, `{"holder":"x","boot":"x","released":true,"fence":%d,"ttl":1000000000}`, s.Numbers["fence"]))
 		}
-		for change := range 3 {
-			app, session := a.SessionApp("q")
-			d := app.Hold(1)[0]
-			if mustRise := change == 0 || binary != released; d.Fence < last || mustRise && d.Fence == last {
-				t.Fatalf("worker %d of agent %d gets the fence %d after %d", change, i, d.Fence, last)
-			}
-			last = d.Fence
-			harness.Equal(t, "the ack", a.SettleOne(d, api.Settlement{Result: api.Ack}), api.StatusOK)
-			session.Close()
-			a.Publish("q", "")
+		if err != nil {
+			s.t.Fatal(err)
 		}
+		changeWorkers(s, a, s.commit == "" || slices.Contains(releasesSince(harness.WithOutbox), s.commit))
 		a.Stop()
+	},
+	find: func(s *stage) { changeWorkers(s, s.start(singleConsumerFile), true) },
+}
+
+func TestTheFenceNeverFallsInAnUpgradeOrARollback(t *testing.T) { leaseFence.changeRelease(t) }
+
+// changeWorkers gives three workers a job each. The first gets a higher fence than the noted one, and with eachRises so do the others.
+func changeWorkers(s *stage, a *harness.Agent, eachRises bool) {
+	for change := range 3 {
+		app, session := a.SessionApp("q")
+		d, last := app.Hold(1)[0], s.Numbers["fence"]
+		if mustRise := change == 0 || eachRises; d.Fence < last || mustRise && d.Fence == last {
+			s.t.Fatalf("worker %d of the %s gets the fence %d after %d", change, s.id, d.Fence, last)
+		}
+		s.Numbers["fence"] = d.Fence
+		harness.Equal(s.t, "the ack", a.SettleOne(d, api.Settlement{Result: api.Ack}), api.StatusOK)
+		session.Close()
+		a.Publish("q", "")
 	}
 }
 
-// The standby is too old to know of offers. It sees a release that names it as the successor.
-func TestAFailingPodLeavesTheLedgerToAnOlderStandby(t *testing.T) {
+func TestAFailingPodLeavesTheLedgerToAStandbyOfThePreviousRelease(t *testing.T) {
 	harness.Slow(t)
 	harness.Parallel(t)
 	const file = "queues: [{name: q, single_active_consumer: true, retry: {max_attempts: 1000, backoff: [1ms]}}]\n" +
 		"capsules: [{name: main, queues: [q], consumer_priority: %d}]\n"
-	server, released := harness.StartNATS(t), harness.ReleasedAgent(t, harness.WithOutbox)
+	server, released := harness.StartNATS(t), harness.ReleasedAgent(t, harness.PreviousRelease)
 	failing := harness.StartAgent(t, harness.Settings{ID: "new", NATS: server.URL, YAML: fmt.Sprintf(file, 1)})
 	standby := harness.StartAgent(t, harness.Settings{ID: "old", NATS: server.URL, Binary: released, YAML: fmt.Sprintf(file, 0)})
 	failing.Publish("q", "")
@@ -74,10 +79,9 @@ func TestAFailingPodLeavesTheLedgerToAnOlderStandby(t *testing.T) {
 func TestAJobIsAdoptedInAMixedFleet(t *testing.T) {
 	harness.Slow(t)
 	harness.Parallel(t)
-	for _, commit := range []string{harness.WithStepLogs, harness.WithAdoption, harness.WithOutbox} {
-		t.Run(commit+"/leads", func(t *testing.T) { adoptUnder(t, harness.ReleasedAgent(t, commit), harness.Fairlead) })
-		t.Run(commit+"/adopts", func(t *testing.T) { adoptUnder(t, harness.Fairlead, harness.ReleasedAgent(t, commit)) })
-	}
+	released := harness.ReleasedAgent(t, harness.PreviousRelease)
+	t.Run("the release leads", func(t *testing.T) { adoptUnder(t, released, harness.Fairlead) })
+	t.Run("the release adopts", func(t *testing.T) { adoptUnder(t, harness.Fairlead, released) })
 }
 
 func adoptUnder(t *testing.T, leaderBinary, memberBinary string) {

@@ -15,20 +15,19 @@ import (
 
 // A pendingJobs leaves delayed and replaced jobs in a queue for another release to find, and knows which must run.
 type pendingJobs struct {
-	t         *testing.T
-	want, got []string
-	handles   map[string]string // of the jobs to cancel by handle
-	newest    string            // of the versions that wait behind a pause
-	kept      int               // jobs that stay delayed
+	Want    []string
+	Handles map[string]string // of the jobs to cancel by handle
+	Newest  string            // of the versions that wait behind a pause
+	Kept    int               // jobs that stay delayed
+
+	got []string
 }
 
 // pendingFile keeps ids for longer than any test takes.
 var pendingFile = strings.Replace(everyRelease, "name: jobs,", "name: jobs, dedup_window: 1h,", 1)
 
-func newPendingJobs(t *testing.T, a *harness.Agent) *pendingJobs {
-	a.MustRun("pause", "jobs", "--key", "paused")
-	return &pendingJobs{t: t, handles: map[string]string{}}
-}
+// newPendingJobs needs a queue in which the tenant "paused" is paused.
+func newPendingJobs() *pendingJobs { return &pendingJobs{Handles: map[string]string{}} }
 
 func publishDelayed(a *harness.Agent, payload, id string, delay time.Duration, headers ...string) api.Published {
 	a.T.Helper()
@@ -41,35 +40,35 @@ func (p *pendingJobs) leave(a *harness.Agent, name string) {
 		publishDelayed(a, name+id+" too early", name+id, time.Hour, api.HeaderReplace, "true")
 	}
 	publishDelayed(a, name+"-duplicate too early", name+"-duplicate", time.Hour)
-	p.kept += 2
+	p.Kept += 2
 	publishDelayed(a, name+" was cancelled by id", name+"-cancelled", time.Hour)
-	p.handles[name] = publishDelayed(a, name+" was cancelled by handle", name+"-handle", time.Hour).Delayed
+	p.Handles[name] = publishDelayed(a, name+" was cancelled by handle", name+"-handle", time.Hour).Delayed
 
-	p.newest = name + " is the newest"
-	a.Publish("jobs", p.newest, api.HeaderKey, "paused", api.HeaderID, "document", api.HeaderReplace, "true")
+	p.Newest = name + " is the newest"
+	a.Publish("jobs", p.Newest, api.HeaderKey, "paused", api.HeaderID, "document", api.HeaderReplace, "true")
 
 	publishDelayed(a, name+" was replaced by its own publisher", name+"-soon", time.Hour, api.HeaderReplace, "true")
 	publishDelayed(a, name+"-soon", name+"-soon", 2*time.Second, api.HeaderReplace, "true")
-	p.want = append(p.want, name+"-soon")
+	p.Want = append(p.Want, name+"-soon")
 	for i := range 20 {
 		id := fmt.Sprint(name, "-", i)
 		publishDelayed(a, id, id, time.Duration(1+i*i)*10*time.Millisecond, api.HeaderPriority, fmt.Sprint(i%3))
-		p.want = append(p.want, id)
+		p.Want = append(p.Want, id)
 	}
 }
 
 // change replaces, repeats and cancels what was left under a name.
 func (p *pendingJobs) change(a *harness.Agent, name string) {
 	publishDelayed(a, name+"-replaced", name+"-replaced", 300*time.Millisecond, api.HeaderReplace, "true")
-	p.want = append(p.want, name+"-replaced")
-	harness.Equal(p.t, name+": its id is a duplicate", publishDelayed(a, name+" again", name+"-duplicate", time.Second).Duplicate, true)
+	p.Want = append(p.Want, name+"-replaced")
+	harness.Equal(a.T, name+": its id is a duplicate", publishDelayed(a, name+" again", name+"-duplicate", time.Second).Duplicate, true)
 	operator := a.AdminClient()
-	cancelled, err := operator.Cancel(p.t.Context(), "jobs", api.CancelRequest{ID: name + "-cancelled", Key: new("acme")})
+	cancelled, err := operator.Cancel(a.T.Context(), "jobs", api.CancelRequest{ID: name + "-cancelled", Key: new("acme")})
 	if err != nil || cancelled.Waiting != 1 {
-		p.t.Errorf("%s: cancelling by id: %+v, %v", name, cancelled, err)
+		a.T.Errorf("%s: cancelling by id: %+v, %v", name, cancelled, err)
 	}
-	if err := operator.CancelDelayed(p.t.Context(), "jobs", p.handles[name]); err != nil {
-		p.t.Errorf("%s: cancelling by handle: %v", name, err)
+	if err := operator.CancelDelayed(a.T.Context(), "jobs", p.Handles[name]); err != nil {
+		a.T.Errorf("%s: cancelling by handle: %v", name, err)
 	}
 }
 
@@ -77,79 +76,72 @@ func (p *pendingJobs) change(a *harness.Agent, name string) {
 func (p *pendingJobs) work(a *harness.Agent) {
 	got, err := a.App("main").TryPull(100, 100*time.Millisecond)
 	if err != nil {
-		p.t.Logf("a pull: %v", err)
+		a.T.Logf("a pull: %v", err)
 	}
 	for _, d := range got {
 		p.got = append(p.got, string(d.Payload()))
-		harness.Equal(p.t, "ack", a.SettleOne(d, api.Settlement{Result: api.Ack}), api.StatusOK)
+		harness.Equal(a.T, "ack", a.SettleOne(d, api.Settlement{Result: api.Ack}), api.StatusOK)
 	}
 }
 
 // finish expects each job once, and none that was replaced or cancelled.
 func (p *pendingJobs) finish(a *harness.Agent) {
 	a.MustRun("resume", "jobs", "--key", "paused")
-	p.want = append(p.want, p.newest)
+	p.Want = append(p.Want, p.Newest)
 	defer func() {
-		for _, job := range slices.Compact(slices.Sorted(slices.Values(slices.Concat(p.want, p.got)))) {
+		for _, job := range slices.Compact(slices.Sorted(slices.Values(slices.Concat(p.Want, p.got)))) {
 			others := func(all []string) []string {
 				return slices.DeleteFunc(slices.Clone(all), func(s string) bool { return s != job })
 			}
-			harness.Equal(p.t, fmt.Sprintf("runs of %q", job), len(others(p.got)), len(others(p.want)))
+			harness.Equal(a.T, fmt.Sprintf("runs of %q", job), len(others(p.got)), len(others(p.Want)))
 		}
 	}()
-	harness.Eventually(p.t, "the jobs have run, and only those for later are left", harness.Timeout, func() bool {
+	harness.Eventually(a.T, "the jobs have run, and only those for later are left", harness.Timeout, func() bool {
 		p.work(a)
 		q := a.Queue("jobs")
-		return len(p.got) >= len(p.want) && q.Waiting+q.InFlight == 0 && int(q.Delayed) == p.kept
+		return len(p.got) >= len(p.Want) && q.Waiting+q.InFlight == 0 && int(q.Delayed) == p.Kept
 	})
 }
 
+var delayedAndReplacedJobs = storeCase{
+	name: "delays", writers: harness.JournalReleases,
+	leave: func(s *stage) {
+		a := s.start(pendingFile)
+		s.operate(a, "pause", "jobs", "--key", "paused")
+		s.Pending = newPendingJobs()
+		s.Pending.leave(a, "first")
+		s.Pending.leave(a, "second")
+		a.Stop()
+	},
+	find: func(s *stage) {
+		a := s.start(pendingFile)
+		s.Pending.work(a)
+		s.Pending.change(a, "first")
+		s.Pending.change(a, "second")
+		s.Pending.finish(a)
+	},
+}
+
 func TestDelayedAndReplacedJobsSurviveAChangeOfRelease(t *testing.T) {
-	harness.Slow(t)
-	harness.Parallel(t)
-	for _, commit := range harness.JournalReleases {
-		for _, way := range []string{"upgrade from ", "rollback to "} {
-			t.Run(way+commit, func(t *testing.T) {
-				harness.Parallel(t)
-				writer, reader := harness.ReleasedAgent(t, commit), harness.Fairlead
-				if way == "rollback to " {
-					writer, reader = reader, writer
-				}
-				server := harness.StartNATS(t)
-				a := harness.StartAgent(t, harness.Settings{ID: "writer", NATS: server.URL, YAML: pendingFile, Binary: writer})
-				jobs := newPendingJobs(t, a)
-				jobs.leave(a, "first")
-				jobs.leave(a, "second")
-				a.Stop()
-				a = harness.StartAgent(t, harness.Settings{ID: "reader", NATS: server.URL, YAML: pendingFile, Binary: reader})
-				jobs.work(a)
-				jobs.change(a, "first")
-				jobs.change(a, "second")
-				jobs.finish(a)
-			})
-		}
-	}
+	delayedAndReplacedJobs.changeRelease(t)
 }
 
 // Each step replaces the older of two agents. Both publish, and the next pair changes what they left.
 func TestARollingUpgradeAndRollbackKeepDelayedAndReplacedJobs(t *testing.T) {
 	harness.Slow(t)
 	harness.Parallel(t)
-	for _, commit := range harness.Rolled(harness.JournalReleases) {
-		t.Run(commit, func(t *testing.T) { harness.Parallel(t); rollWithPendingJobs(t, commit, (*harness.Agent).Stop) })
-	}
-	t.Run(harness.WithJobTable+" with crashes", func(t *testing.T) {
-		harness.Parallel(t)
-		rollWithPendingJobs(t, harness.WithJobTable, (*harness.Agent).Kill)
-	})
+	t.Run("with stops", func(t *testing.T) { rollWithPendingJobs(t, (*harness.Agent).Stop) })
+	t.Run("with crashes", func(t *testing.T) { rollWithPendingJobs(t, (*harness.Agent).Kill) })
 }
 
 // rollWithPendingJobs ends the agents of the upgrade with end. A rollback needs clean stops.
-func rollWithPendingJobs(t *testing.T, commit string, end func(*harness.Agent)) {
-	server, released := harness.StartNATS(t), harness.ReleasedAgent(t, commit)
+func rollWithPendingJobs(t *testing.T, end func(*harness.Agent)) {
+	harness.Parallel(t)
+	server, released := harness.StartNATS(t), harness.ReleasedAgent(t, harness.PreviousRelease)
 	leader := harness.StartAgent(t, harness.Settings{ID: "first", NATS: server.URL, YAML: pendingFile, Binary: released})
 	leader.App("main").WantEmpty()
-	jobs := newPendingJobs(t, leader)
+	leader.MustRun("pause", "jobs", "--key", "paused")
+	jobs := newPendingJobs()
 	leave := func(step int, joined *harness.Agent) {
 		jobs.leave(leader, fmt.Sprint("leader", step))
 		jobs.leave(joined, fmt.Sprint("member", step))
@@ -179,39 +171,39 @@ func rollWithPendingJobs(t *testing.T, commit string, end func(*harness.Agent)) 
 	jobs.finish(leader)
 }
 
+var historyFile = strings.Replace(everyRelease, "name: jobs,", "name: jobs, history: 1h,", 1)
+
 // The oldest release with a journal has neither snoozes nor a history.
-func TestSnoozesAndHistorySurviveAChangeOfRelease(t *testing.T) {
-	harness.Slow(t)
-	harness.Parallel(t)
-	file := strings.Replace(everyRelease, "name: jobs,", "name: jobs, history: 1h,", 1)
-	server, released := harness.StartNATS(t), harness.ReleasedAgent(t, harness.WithJobTable)
-	a := harness.StartAgent(t, harness.Settings{ID: "first", NATS: server.URL, YAML: file, Binary: released})
-	for step, binary := range []string{harness.Fairlead, released} {
-		id := func(what string) string { return fmt.Sprint(what, step) }
-		settle := func(what string, s api.Settlement) {
-			a.Publish("jobs", what, api.HeaderID, id(what), api.HeaderKey, id(what))
-			harness.Equal(t, what, a.SettleOne(a.App("main").Hold(1)[0], s), api.StatusOK)
+var snoozesAndHistory = storeCase{
+	name: "history", writers: releasesSince(harness.WithJobTable, harness.WithRestoredEnds, harness.WithBareAcks),
+	leave: func(s *stage) {
+		a := s.start(historyFile)
+		settle := func(id string, settlement api.Settlement) {
+			a.Publish("jobs", id, api.HeaderID, id, api.HeaderKey, id)
+			harness.Equal(s.t, id, a.SettleOne(a.App("main").Hold(1)[0], settlement), api.StatusOK)
 		}
 		settle("done", api.Settlement{Result: api.Ack, Output: "17"})
+		settle("bare", api.Settlement{Result: api.Ack})
 		settle("snoozed", api.Settlement{Result: api.Snooze, Delay: "1h"})
 		settle("throttled", api.Settlement{Result: api.Snooze, Delay: "1h", Scope: api.ScopeKey})
-		a.Publish("jobs", "held back", api.HeaderID, id("held"), api.HeaderKey, id("throttled"))
-		a.Publish("jobs", "cancelled", api.HeaderID, id("cancelled"))
-		a.MustRun("cancel", "jobs", "--id", id("cancelled"))
-
-		next := harness.StartAgent(t, harness.Settings{ID: id("step"), NATS: server.URL, YAML: file, Binary: binary})
-		next.App("main").WantEmpty()
+		a.Publish("jobs", "held back", api.HeaderID, "held", api.HeaderKey, "throttled")
+		a.Publish("jobs", "cancelled", api.HeaderID, "cancelled")
+		s.operate(a, "cancel", "jobs", "--id", "cancelled")
 		a.Stop()
-		a = next
-		harness.Eventually(t, "the other release leads", harness.Timeout, func() bool { return harness.CountTerms(a) > 0 })
+	},
+	find: func(s *stage) {
+		a := s.start(historyFile)
+		awaitLeader(a, "jobs", s.id)
 		a.App("main").WantEmpty()
-		for what, want := range map[string]string{"done": "done17", "snoozed": "retrying", "throttled": "retrying", "held": "waiting", "cancelled": "cancelled"} {
+		for id, want := range map[string]string{"done": "done17", "bare": "done", "snoozed": "retrying", "throttled": "retrying", "held": "waiting", "cancelled": "cancelled"} {
 			var found api.JobList
-			a.Get("/v1/queues/jobs/jobs?id="+id(what), &found)
+			a.Get("/v1/queues/jobs/jobs?id="+id, &found)
 			if len(found.Jobs) != 1 {
-				t.Fatalf("%s: %+v", id(what), found.Jobs)
+				s.t.Fatalf("%s: %+v", id, found.Jobs)
 			}
-			harness.Equal(t, id(what), string(found.Jobs[0].State)+string(found.Jobs[0].Output), want)
+			harness.Equal(s.t, id, string(found.Jobs[0].State)+string(found.Jobs[0].Output), want)
 		}
-	}
+	},
 }
+
+func TestSnoozesAndHistorySurviveAChangeOfRelease(t *testing.T) { snoozesAndHistory.changeRelease(t) }

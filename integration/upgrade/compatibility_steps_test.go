@@ -3,6 +3,7 @@
 package upgrade
 
 import (
+	"encoding/json"
 	"fmt"
 	"os"
 	"os/exec"
@@ -15,11 +16,6 @@ import (
 	"github.com/fairlead/fairlead/integration/internal/harness"
 )
 
-var (
-	releasesWithSteps    = harness.JournalReleases[slices.Index(harness.JournalReleases, harness.WithSteps):]
-	releasesWithStepLogs = harness.JournalReleases[slices.Index(harness.JournalReleases, harness.WithStepLogs):]
-)
-
 // stepsFile is for the releases that know steps, tombstones and cost_burst.
 const stepsFile = `
 queues:
@@ -29,123 +25,128 @@ queues:
 `
 
 // Between the two releases, the server rebuilds the index of the schedules, as it does after a crash.
-func TestStepsTombstonesAndBudgetsSurviveAChangeOfRelease(t *testing.T) {
-	harness.Slow(t)
-	harness.Parallel(t)
-	for _, commit := range releasesWithSteps {
-		for _, way := range []string{"upgrade from ", "rollback to "} {
-			t.Run(way+commit, func(t *testing.T) {
-				harness.Parallel(t)
-				writer, reader := harness.ReleasedAgent(t, commit), harness.Fairlead
-				if way == "rollback to " {
-					writer, reader = reader, writer
-				}
-				server := harness.StartNATS(t)
-				a := harness.StartAgent(t, harness.Settings{ID: "writer", NATS: server.URL, YAML: stepsFile, Binary: writer})
-				var checks []func(*harness.Agent)
-				if slices.Contains(releasesWithStepLogs, commit) {
-					checks = append(checks, leaveStepLog(a))
-				}
-				checks = append(checks, leaveSteps(a), leaveTombstone(a, server), leaveDebt(a))
-				a.Stop()
-				server.Restart(func() {
-					harness.Equal(t, "removing the index", os.Remove(filepath.Join(server.Dir, "jetstream/$G/streams/FL_SCHEDULES_jobs/msgs/index.db")), nil)
-				})
-				harness.Equal(t, "the schedules in NATS, including the deleted one", server.StoredIn("FL_SCHEDULES_jobs"), 2)
-				a = harness.StartAgent(t, harness.Settings{ID: "reader", NATS: server.URL, YAML: stepsFile, Binary: reader})
-				for _, check := range checks {
-					check(a)
-				}
-			})
+var stepsTombstonesAndBudgets = storeCase{
+	name: "steps", writers: releasesSince(harness.WithSteps),
+	leave: func(s *stage) {
+		a := s.start(stepsFile)
+		if s.commit == "" || slices.Contains(releasesSince(harness.WithStepLogs), s.commit) {
+			leaveStepLog(s, a)
 		}
-	}
+		leaveSteps(s, a)
+		leaveTombstone(a)
+		leaveDebt(a)
+		a.Stop()
+		s.server.Restart(func() {
+			harness.Equal(s.t, "removing the index", os.Remove(filepath.Join(s.server.Dir, "jetstream/$G/streams/FL_SCHEDULES_jobs/msgs/index.db")), nil)
+		})
+	},
+	find: func(s *stage) {
+		harness.Equal(s.t, "the schedules in NATS, including the deleted one", s.server.StoredIn("FL_SCHEDULES_jobs"), 2)
+		a := s.start(stepsFile)
+		if s.StepLog != nil {
+			harness.Equal(s.t, "the log of steps", asJSON(s.t, awaitStepLog(a, s.Numbers["logged"])), asJSON(s.t, s.StepLog))
+		}
+		findSteps(s, a)
+		findTombstone(a, s.server)
+		findDebt(a)
+	},
 }
 
-// leaveSteps leaves a dead letter and two sleeping jobs, all with steps. Like the functions below, it returns the check for the next agent.
-func leaveSteps(a *harness.Agent) func(*harness.Agent) {
+func TestStepsTombstonesAndBudgetsSurviveAChangeOfRelease(t *testing.T) {
+	stepsTombstonesAndBudgets.changeRelease(t)
+}
+
+func asJSON(t *testing.T, v any) string {
+	text, err := json.Marshal(v)
+	harness.Equal(t, "encoding", err, nil)
+	return string(text)
+}
+
+// leaveSteps leaves a dead letter and two sleeping jobs, all with steps.
+func leaveSteps(s *stage, a *harness.Agent) {
 	t := a.T
-	leave := func(id, value string, s api.Settlement) uint64 {
+	leave := func(id, value string, settlement api.Settlement) uint64 {
 		a.Submit(id)
 		d := a.App("q").Hold(1)[0]
 		a.Step(d, "draft", value)
-		harness.Equal(t, "the settlement", a.SettleOne(d, s), api.StatusOK)
+		harness.Equal(t, "the settlement", a.SettleOne(d, settlement), api.StatusOK)
 		return d.Seq
 	}
-	dead := leave("dead", "1", api.Settlement{Result: api.Reject})
+	s.Numbers["dead"] = leave("dead", "1", api.Settlement{Result: api.Reject})
 	a.AwaitDead("q", 1)
-	// This is how a client of 0.6.0 settles a job that sleeps.
-	asleep := leave("asleep", "2", api.Settlement{Result: api.Snooze, Delay: "1h", Cost: new(int64)})
-	due := time.Now().Add(2 * time.Second)
+	// The oldest of these stores has sleeps only in this form.
+	s.Numbers["asleep"] = leave("asleep", "2", api.Settlement{Result: api.Snooze, Delay: "1h", Cost: new(int64)})
+	s.Due = time.Now().Add(2 * time.Second)
 	leave("wakes", "3", api.Settlement{Result: api.Snooze, Delay: "2s", Cost: new(int64)})
-	return func(a *harness.Agent) {
-		resume := func(value string) {
-			d := a.App("q").Hold(1)[0]
-			harness.Equal(t, "the sleep was cut short", time.Now().Before(due), false)
-			harness.Equal(t, "the attempt", d.Attempt, 1)
-			_, stored, _ := a.TryStep(d, "draft", "0")
-			harness.Equal(t, "the value that wins", stored, value)
-			a.Step(d, "edit", "4")
-			harness.Equal(t, "the steps", a.Steps(d), "draft="+value+" edit=4")
-			harness.Equal(t, "ack", a.SettleOne(d, api.Settlement{Result: api.Ack}), api.StatusOK)
-		}
-		resume("3")
-		a.MustRun("dead", "retry", "q", fmt.Sprint(dead))
-		resume("1")
-		a.App("q").WantEmpty()
-		job := a.JobBySeq(asleep)
-		harness.Equal(t, "the state of the sleeping job", job.State, "retrying")
-		harness.Equal(t, "the steps of the sleeping job", len(job.Steps), 1)
+}
+
+func findSteps(s *stage, a *harness.Agent) {
+	t := a.T
+	resume := func(value string) {
+		d := a.App("q").Hold(1)[0]
+		harness.Equal(t, "the sleep was cut short", time.Now().Before(s.Due), false)
+		harness.Equal(t, "the attempt", d.Attempt, 1)
+		_, stored, _ := a.TryStep(d, "draft", "0")
+		harness.Equal(t, "the value that wins", stored, value)
+		a.Step(d, "edit", "4")
+		harness.Equal(t, "the steps", a.Steps(d), "draft="+value+" edit=4")
+		harness.Equal(t, "ack", a.SettleOne(d, api.Settlement{Result: api.Ack}), api.StatusOK)
 	}
+	resume("3")
+	a.MustRun("dead", "retry", "q", fmt.Sprint(s.Numbers["dead"]))
+	resume("1")
+	a.App("q").WantEmpty()
+	job := a.JobBySeq(s.Numbers["asleep"])
+	harness.Equal(t, "the state of the sleeping job", job.State, "retrying")
+	harness.Equal(t, "the steps of the sleeping job", len(job.Steps), 1)
 }
 
 // leaveStepLog leaves a job that is done, with two steps more than its log can list.
-func leaveStepLog(a *harness.Agent) func(*harness.Agent) {
+func leaveStepLog(s *stage, a *harness.Agent) {
 	a.Submit("logged")
 	d := a.App("q").Hold(1)[0]
 	for i := range api.MaxLoggedSteps + 2 {
 		a.Step(d, fmt.Sprint("step", i), "1")
 	}
 	harness.Equal(a.T, "ack", a.SettleOne(d, api.Settlement{Result: api.Ack}), api.StatusOK)
-	logAt := func(a *harness.Agent) (log *api.StepLog) {
-		harness.Eventually(a.T, "the job has a log of its steps", harness.Timeout, func() bool {
-			var job api.Job
-			err := a.AdminCall("GET", fmt.Sprint("/v1/queues/q/jobs/", d.Seq), "", &job)
-			log = job.StepLog
-			return err == nil && log != nil
-		})
-		return log
-	}
-	written := logAt(a)
-	harness.Equal(a.T, "the listed and the earlier steps", fmt.Sprint(len(written.Steps), written.Earlier), fmt.Sprint(api.MaxLoggedSteps, 2))
-	return func(a *harness.Agent) {
-		harness.Equal(a.T, "the log of steps", fmt.Sprint(*logAt(a)), fmt.Sprint(*written))
-	}
+	s.Numbers["logged"], s.StepLog = d.Seq, awaitStepLog(a, d.Seq)
+	harness.Equal(a.T, "the listed and the earlier steps", fmt.Sprint(len(s.StepLog.Steps), s.StepLog.Earlier), fmt.Sprint(api.MaxLoggedSteps, 2))
+}
+
+func awaitStepLog(a *harness.Agent, seq uint64) *api.StepLog {
+	var job api.Job
+	harness.Eventually(a.T, "the job has a log of its steps", harness.Timeout, func() bool {
+		return a.AdminCall("GET", fmt.Sprint("/v1/queues/q/jobs/", seq), "", &job) == nil && job.StepLog != nil
+	})
+	return job.StepLog
 }
 
 // leaveTombstone leaves a deleted schedule, whose earlier version returns when the server rebuilds its index.
-func leaveTombstone(a *harness.Agent, server *harness.NATSServer) func(*harness.Agent) {
+func leaveTombstone(a *harness.Agent) {
 	for i, name := range []string{"kept", "deleted", "deleted"} {
 		a.SetSchedule("acme", name, fmt.Sprint(i), api.HeaderEvery, "8760h")
 	}
 	a.DeleteSchedule("acme", "deleted")
-	return func(a *harness.Agent) {
-		server.AwaitStored("FL_SCHEDULES_jobs", 1)
-		harness.Equal(a.T, "the schedules", a.ListSchedules("max=100"), "acme/kept")
-	}
+}
+
+func findTombstone(a *harness.Agent, server *harness.NATSServer) {
+	server.AwaitStored("FL_SCHEDULES_jobs", 1)
+	harness.Equal(a.T, "the schedules", a.ListSchedules("max=100"), "acme/kept")
 }
 
 // leaveDebt leaves a job that waits only because of cost_burst: without that setting, half of the budget would be left.
-func leaveDebt(a *harness.Agent) func(*harness.Agent) {
+func leaveDebt(a *harness.Agent) {
 	a.Publish("budgeted", "overdraws", api.HeaderCost, "500")
 	harness.Equal(a.T, "ack", a.SettleOne(a.App("budgeted").Hold(1)[0], api.Settlement{Result: api.Ack}), api.StatusOK)
 	a.Publish("budgeted", "waits")
-	return func(a *harness.Agent) {
-		harness.Eventually(a.T, "the next leader has the job", harness.Timeout, func() bool {
-			q := a.Queue("budgeted")
-			return q.Leader == "reader" && q.Waiting == 1
-		})
-		a.App("budgeted").WantEmpty()
-	}
+}
+
+func findDebt(a *harness.Agent) {
+	harness.Eventually(a.T, "the next leader has the job", harness.Timeout, func() bool {
+		q := a.Queue("budgeted")
+		return q.Leader == "reader" && q.Waiting == 1
+	})
+	a.App("budgeted").WantEmpty()
 }
 
 func TestStepsAndSleepsWithClientsAndAgentsOfDifferentReleases(t *testing.T) {
@@ -153,15 +154,14 @@ func TestStepsAndSleepsWithClientsAndAgentsOfDifferentReleases(t *testing.T) {
 	harness.Parallel(t)
 	today, err := filepath.Abs("../..")
 	harness.Equal(t, "finding the source", err, nil)
-	for _, commit := range harness.Rolled(releasesWithSteps) {
-		for _, language := range []string{"go", "python", "node", "ruby"} {
-			t.Run(commit+" "+language, func(t *testing.T) {
-				harness.Parallel(t)
-				released, current := stepWorker(t, harness.ReleaseTree(t, commit), language), stepWorker(t, today, language)
-				t.Run("released client", func(t *testing.T) { handOverSteps(t, harness.Fairlead, released, current) })
-				t.Run("released agent", func(t *testing.T) { handOverSteps(t, harness.ReleasedAgent(t, commit), current, released) })
-			})
-		}
+	const commit = harness.PreviousRelease
+	for _, language := range []string{"go", "python", "node", "ruby"} {
+		t.Run(language, func(t *testing.T) {
+			harness.Parallel(t)
+			released, current := stepWorker(t, harness.ReleaseTree(t, commit), language), stepWorker(t, today, language)
+			t.Run("released client", func(t *testing.T) { handOverSteps(t, harness.Fairlead, released, current) })
+			t.Run("released agent", func(t *testing.T) { handOverSteps(t, harness.ReleasedAgent(t, commit), current, released) })
+		})
 	}
 }
 

@@ -17,34 +17,40 @@ queues:
   - {name: jobs, fair_share: true, history: 1h, dedup_window: 1h, plans: {default: {in_flight: 2}, free: {in_flight: 1}}}
 `
 
+var tenantRecords = storeCase{
+	name: "tenants", writers: releasesSince(harness.WithErasures),
+	leave: func(s *stage) {
+		a := s.start(tenantsFile)
+		leaveTenants(a, "acme")
+		a.Stop()
+	},
+	find: func(s *stage) {
+		a := s.start(tenantsFile)
+		awaitLeader(a, "jobs", s.id)
+		findTenants(a, "acme")
+	},
+}
+
 func TestPlansErasuresAndStandInsSurviveAChangeOfRelease(t *testing.T) {
+	tenantRecords.changeRelease(t)
+}
+
+func TestARollingUpgradeAndRollbackKeepPlansErasuresAndStandIns(t *testing.T) {
 	harness.Slow(t)
 	harness.Parallel(t)
-	for _, way := range []string{"restart", "rolling"} {
-		t.Run(way, func(t *testing.T) {
-			harness.Parallel(t)
-			server, released := harness.StartNATS(t), harness.ReleasedAgent(t, harness.WithErasures)
-			a := harness.StartAgent(t, harness.Settings{ID: "first", NATS: server.URL, YAML: tenantsFile, Binary: released})
-			for step, binary := range []string{harness.Fairlead, released} {
-				name := fmt.Sprint("step", step)
-				leaveTenants(a, name)
-				if way == "restart" {
-					a.Stop()
-				}
-				next := harness.StartAgent(t, harness.Settings{ID: name, NATS: server.URL, YAML: tenantsFile, Binary: binary})
-				if way == "rolling" {
-					next.App("jobs").WantEmpty()
-					leaveTenants(next, name+"-member")
-					a.Stop()
-				}
-				a = next
-				harness.Eventually(t, "the other release leads", harness.Timeout, func() bool { return harness.CountTerms(a) > 0 })
-				findTenants(a, name, binary)
-				if way == "rolling" {
-					findTenants(a, name+"-member", binary)
-				}
-			}
-		})
+	server, released := harness.StartNATS(t), harness.ReleasedAgent(t, harness.PreviousRelease)
+	a := harness.StartAgent(t, harness.Settings{ID: "first", NATS: server.URL, YAML: tenantsFile, Binary: released})
+	for step, binary := range []string{harness.Fairlead, released} {
+		name := fmt.Sprint("step", step)
+		leaveTenants(a, name)
+		next := harness.StartAgent(t, harness.Settings{ID: name, NATS: server.URL, YAML: tenantsFile, Binary: binary})
+		next.App("jobs").WantEmpty()
+		leaveTenants(next, name+"-member")
+		a.Stop()
+		a = next
+		awaitLeader(a, "jobs", name)
+		findTenants(a, name)
+		findTenants(a, name+"-member")
 	}
 }
 
@@ -62,7 +68,7 @@ func leaveTenants(a *harness.Agent, name string) {
 }
 
 // findTenants expects what leaveTenants has left under a name. It leaves no job that is ready.
-func findTenants(a *harness.Agent, name, binary string) {
+func findTenants(a *harness.Agent, name string) {
 	t, app := a.T, a.App("jobs")
 	duplicate := func(key, id string, headers ...string) bool {
 		return a.Publish("jobs", id, append(headers, api.HeaderKey, key, api.HeaderID, id)...).Duplicate
@@ -75,10 +81,8 @@ func findTenants(a *harness.Agent, name, binary string) {
 
 	harness.Equal(t, name+": a second delayed job is a duplicate", duplicate(name, "reminder", api.HeaderDelay, "1h"), true)
 	harness.Equal(t, name+": a job without a delay is one under window", duplicate(name, "reminder", api.HeaderDedup, string(api.DedupWindow)), true)
-	if binary == harness.Fairlead { // the release drops this job
-		harness.Equal(t, name+": it is one without the header", duplicate(name, "order"), false)
-		harness.Equal(t, name+": that job", fmt.Sprint(harness.Payloads(app.Take(1, 1))), "[order]")
-	}
+	harness.Equal(t, name+": it is one without the header", duplicate(name, "order"), false)
+	harness.Equal(t, name+": that job", fmt.Sprint(harness.Payloads(app.Take(1, 1))), "[order]")
 	harness.Equal(t, name+": delayed jobs", harness.AdminQueueCall[api.Tenant](a, 200, http.MethodGet, "/keys/"+name, "").Delayed, 2)
 	app.WantEmpty()
 }

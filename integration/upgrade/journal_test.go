@@ -3,72 +3,84 @@
 package upgrade
 
 import (
-	"strings"
 	"testing"
+	"time"
+
+	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/integration/internal/harness"
 )
 
-func hasWarning(a *harness.Agent, text string) bool {
-	var status api.AgentStatus
-	a.Get("/v1/status", &status)
-	return strings.Contains(strings.Join(status.Warnings, "\n"), text)
+const restoredFile = "queues: [{name: q}]\ncapsules: [{name: c, queues: [q], concurrency: 100}]\n"
+
+// The journal of 0.2.0 does not name its stream. Here, that stream is replaced by a copy of an earlier one, whose jobs must all run.
+var journalWithoutStreamName = storeCase{
+	name: "restored", writers: []string{harness.JournalV1},
+	leave: func(s *stage) {
+		a, operator := s.start(restoredFile), s.server.Operator()
+		a.Batch("q", harness.BatchJobs(harness.RestoredJobs, "old", harness.BatchJob{})...)
+		earlier := operator.Backup("FL_Q_q")
+		a.Stop()
+		operator.Request("$JS.API.STREAM.DELETE.FL_Q_q", nil)
+		operator.Request("$JS.API.STREAM.DELETE.FL_J_q", nil)
+		a = s.start(restoredFile)
+		a.Publish("q", "new")
+		a.App("c").Take(1, 1)
+		a.Stop()
+		operator.Restore(earlier)
+	},
+	find: func(s *stage) {
+		fixture := harness.RestoreFixture{StreamOperator: s.server.Operator(), Agent: s.start(restoredFile)}
+		fixture.Work(harness.RestoredJobs)
+	},
 }
 
-// An older agent that joins turns the new operations off, and can then take over.
-func TestFeaturesWaitForAnOlderAgent(t *testing.T) {
-	harness.Slow(t)
-	harness.Parallel(t)
-	binary := harness.ReleasedAgent(t, harness.JournalV1)
-	s := harness.NewJournalFixture(t, "", harness.JournalYAML)
-	older := harness.Settings{ID: "old", NATS: s.Server.URL, YAML: harness.JournalYAML, Binary: binary}
-	s.BackOff(s.Agent, 100, "")
-	s.Agent.Publish("q", "throttled", "Fairlead-Key", "acme")
-	s.Agent.SettleOne(s.Agent.App("c").Hold(1)[0], api.Settlement{Result: api.Snooze, Delay: "1h", Scope: api.ScopeKey})
-	harness.Equal(t, "a snoozed tenant requires the feature", s.LastRecord().Features.Required, true)
+func TestRestoreUnderAnOlderAgentsJournal(t *testing.T) { journalWithoutStreamName.changeRelease(t) }
 
-	s.Agent.Kill()
-	old := harness.StartAgent(t, older)
-	harness.Eventually(t, "the older agent refuses to lead", harness.Timeout, func() bool { return strings.Contains(old.Stderr.String(), "upgrade this agent") })
+const sourcedFile = `
+queues: [{name: newer}, {name: q, sources: [{stream: FL_Q_newer, subject: "fl.q.newer.*.*", key: "{{wildcard(2)}}"}]}]
+capsules: [{name: q, queues: [q], concurrency: 100}]
+`
 
-	s.Agent = harness.StartAgent(t, s.Settings)
-	harness.Eventually(t, "status names the feature", harness.Timeout, func() bool { return hasWarning(s.Agent, `"isolation" is off`) })
-	old.Kill()
-	harness.Eventually(t, "the feature returns", harness.Timeout, func() bool { return !hasWarning(s.Agent, `"isolation" is off`) && s.LastRecord().Features.Required })
-
-	old = harness.StartAgent(t, older)
-	harness.Eventually(t, "the journal is readable for it", harness.Timeout, func() bool {
-		last := s.LastRecord()
-		return len(last.Features.Names) == 0 && last.Part == nil
-	})
-	s.Agent.Stop()
-	old.Publish("q", "newest")
-	harness.Equal(t, "the first job of the older leader", harness.Payloads(old.App("c").Take(1, 1))[0], "newest")
+// 0.3.0 believed any stored Fairlead-Replace header. A source copies headers, so the journal of the older queue names a sequence far
+// beyond that queue's end.
+var journalWithForeignSequence = storeCase{
+	name: "foreign-sequence", writers: []string{harness.WithJobTable},
+	leave: func(s *stage) {
+		t, js := s.t, s.server.JetStream()
+		lastMonth := uint64(time.Now().AddDate(0, -1, 0).UnixMicro()) // sequences begin at the time of creation
+		if _, err := js.CreateStream(t.Context(), jetstream.StreamConfig{Name: "FL_Q_q", Subjects: []string{"fl.q.q.>"}, FirstSeq: lastMonth}); err != nil {
+			t.Fatal(err)
+		}
+		a := s.start(sourcedFile)
+		a.Submit("finished")
+		a.Submit("waiting")
+		harness.Equal(t, "what runs", a.RunNext(api.Settlement{Result: api.Ack}).ID, "finished")
+		a.Publish("newer", "v1", api.HeaderKey, "acme", api.HeaderID, "doc")
+		a.Publish("newer", "v2", api.HeaderKey, "acme", api.HeaderID, "doc", api.HeaderReplace, "true")
+		harness.Eventually(t, "the newer version is copied", harness.Timeout, func() bool {
+			stream, err := js.Stream(t.Context(), "FL_Q_q")
+			if err != nil {
+				return false
+			}
+			last, err := stream.GetMsg(t.Context(), stream.CachedInfo().State.LastSeq)
+			return err == nil && string(last.Data) == "v2" && a.States("id=doc") != ""
+		})
+		a.Stop() // it writes a snapshot
+	},
+	find: func(s *stage) {
+		for _, wanted := range [][]harness.BatchJob{{{Data: "waiting"}, {Data: "v2"}}, nil} {
+			a := s.start(sourcedFile)
+			awaitLeader(a, "q", s.id)
+			a.Publish("q", "new")
+			others := a.WantRun(append(wanted, harness.BatchJob{Data: "new"}))
+			harness.Equal(s.t, "repeats of the finished job", others["finished"], 0)
+			a.Stop()
+		}
+	},
 }
 
-func TestFeaturesAllowARollbackWithoutNewSettings(t *testing.T) {
-	harness.Slow(t)
-	harness.Parallel(t)
-	binary := harness.ReleasedAgent(t, harness.JournalV1)
-	s := harness.NewJournalFixture(t, "", strings.Replace(harness.JournalYAML, "name: q", "name: q, limits: {rate: 1000/s}", 1))
-	s.BackOff(s.Agent, 100, "")
-	s.Finish(100)
-	s.Settings.Binary = binary
-	s.FailOver()
-}
-
-// The journal of an older agent does not name its stream.
-func TestRestoreUnderAnOlderAgentsJournal(t *testing.T) {
-	harness.Slow(t)
-	harness.Parallel(t)
-	binary := harness.ReleasedAgent(t, harness.JournalV1)
-	s := harness.NewRestoreFixture(t)
-	s.Settings.Binary = binary
-	s.RestartAfter("DELETE.FL_Q_q", "DELETE.FL_J_q")
-	s.Agent.Stop()
-	s.Restore(s.Queue)
-	s.Settings.Binary = ""
-	s.Start()
-	s.Work(harness.RestoredJobs)
+func TestAJournalThatAReleaseHasDamagedIsReadable(t *testing.T) {
+	journalWithForeignSequence.changeRelease(t)
 }

@@ -3,46 +3,38 @@
 package upgrade
 
 import (
-	"slices"
 	"testing"
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/integration/internal/harness"
 )
 
+const leftJobFile = "queues: [{name: q, history: 1h}]\ncapsules: [{name: q, queues: [q], lease: 5m}]\n"
+
 // An agent with an embedded server leaves a running job with its worker. The job's token, the journal and a note in the store
 // describe that job to the next agent.
-func TestALeftJobSurvivesAChangeOfRelease(t *testing.T) {
-	harness.Slow(t)
-	harness.Parallel(t)
-	releases := harness.JournalReleases[slices.Index(harness.JournalReleases, harness.WithAdoption):]
-	for _, commit := range append([]string{harness.WithLeftJobs, harness.WithLeftHeaders}, releases...) {
-		t.Run(commit, func(t *testing.T) {
-			harness.Parallel(t)
-			released := harness.ReleasedAgent(t, commit)
-			t.Run("upgrade", func(t *testing.T) { handOverLeftJob(t, released, harness.Fairlead) })
-			t.Run("rollback", func(t *testing.T) { handOverLeftJob(t, harness.Fairlead, released) })
-		})
-	}
+var leftJob = storeCase{
+	name: "left", writers: releasesSince(harness.WithAdoption, harness.WithLeftJobs, harness.WithLeftHeaders), embedded: true,
+	leave: leaveRunningJob, find: findRunningJob,
 }
 
-func handOverLeftJob(t *testing.T, writer, reader string) {
-	settings := harness.Settings{Binary: writer, Dir: harness.TempDir(t), YAML: `
-agent: {id: host, drain_timeout: 100ms}
-queues: [{name: q, history: 1h}]
-capsules: [{name: q, queues: [q], lease: 5m}]
-`}
-	a := harness.StartAgent(t, settings)
+func TestALeftJobSurvivesAChangeOfRelease(t *testing.T) { leftJob.changeRelease(t) }
+
+func leaveRunningJob(s *stage) {
+	a := s.startWith("drain_timeout: 100ms", leftJobFile)
 	a.Submit("left", api.HeaderLock, "account")
 	app, _ := a.SessionApp("q")
 	left := app.Hold(1)[0]
+	s.Token, s.Numbers["left"] = left.Token, left.Seq
 	a.Submit("next", api.HeaderLock, "account")
 	a.Stop()
+}
 
-	settings.Binary = reader
-	a = harness.StartAgent(t, settings)
+func findRunningJob(s *stage) {
+	t, a := s.t, s.startWith("drain_timeout: 100ms", leftJobFile)
+	left := api.Delivery{Token: s.Token, Seq: s.Numbers["left"]}
 	a.Submit("free")
-	app = a.App("q")
+	app := a.App("q")
 	harness.Equal(t, "the job that needs no lock", app.Take(1, 1)[0].ID, "free")
 	app.WantEmpty()
 	harness.Equal(t, "the ack of the left job", a.SettleOne(left, api.Settlement{Result: api.Ack}), api.StatusOK)

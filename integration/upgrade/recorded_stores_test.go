@@ -5,72 +5,99 @@ package upgrade
 import (
 	"archive/zip"
 	"bytes"
+	"compress/flate"
+	"compress/gzip"
 	"encoding/json"
 	"errors"
 	"flag"
+	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 	"testing"
-	"time"
 
 	"github.com/fairlead/fairlead/integration/internal/harness"
 )
 
 var record = flag.Bool("record", false, "record the stores that testdata/stores lacks")
 
-// storeWriters lists the commits whose stores must open.
-var storeWriters = slices.Concat([]string{
-	harness.BeforeJournal, harness.WithLeftJobs, harness.WithLeftHeaders, harness.WithReservedFences,
-	harness.WithRestoredEnds, harness.WithBareAcks, harness.WithKeptInputs, harness.WithPausedSchedules,
-}, harness.JournalReleases)
-
-// storeTimes is the comment of a recorded store's archive.
-type storeTimes struct {
-	Stopped time.Time // when its server had stopped
-	Due     time.Time // the earliest end of its short backoff
-}
-
-// This test builds no release, so it covers all of them at each change. The store's delays and windows end at fixed times. So
+// This test builds no release, so it covers all of them at each change. A store's delays and windows end at fixed times. So
 // virtual time resumes where the recording ended.
 func TestRecordedStoresOpenWhole(t *testing.T) {
-	for _, commit := range storeWriters {
-		t.Run(commit, func(t *testing.T) {
-			file := filepath.Join("testdata/stores", commit+".zip")
-			if _, err := os.Stat(file); err != nil && *record {
-				recordStore(t, harness.ReleasedAgent(t, commit), file)
-			}
-			archive, err := zip.OpenReader(file)
-			if err != nil {
-				t.Fatalf("%v; run make stores", err)
-			}
-			defer archive.Close()
-			var times storeTimes
-			dir := harness.TempDir(t)
-			if err := errors.Join(json.Unmarshal([]byte(archive.Comment), &times), os.CopyFS(dir, archive)); err != nil {
-				t.Fatal(err)
-			}
-			harness.VirtuallyFrom(t, times.Stopped, func(t *testing.T) {
-				server := &harness.NATSServer{T: t, Port: 4222, URL: "nats://127.0.0.1:4222", Dir: dir} // the port exists only in memory
-				server.Start()
-				reader := harness.StartAgent(t, harness.Settings{ID: "reader", NATS: server.URL, YAML: everyRelease})
-				findJobsInEveryState(t, reader, times.Due, func(args ...string) { reader.MustRun(args...) })
+	for _, c := range storeCases {
+		for _, commit := range c.writers {
+			t.Run(c.name+"/"+commit, func(t *testing.T) {
+				file := filepath.Join("testdata/stores", c.name, commit+".zip.gz")
+				if _, err := os.Stat(file); err != nil && *record {
+					c.record(t, commit, file)
+				}
+				s, dir := &stage{id: "writer"}, harness.TempDir(t)
+				if c.embedded {
+					s.dir, dir = dir, embeddedStore(dir)
+				}
+				if err := unpackStore(file, dir, &s.notes); err != nil {
+					t.Fatalf("%v; run make stores", err)
+				}
+				harness.VirtuallyFrom(t, s.Stopped, func(t *testing.T) {
+					s.t = t
+					if !c.embedded {
+						s.server = &harness.NATSServer{T: t, Port: 4222, URL: "nats://127.0.0.1:4222", Dir: dir} // the port exists only in memory
+					}
+					c.read(s, "")
+				})
 			})
-		})
+		}
 	}
 }
 
-// recordStore saves the files of a server in which the binary writer has left a job in every state.
-func recordStore(t *testing.T, writer, file string) {
-	server := harness.StartNATS(t)
-	due := leaveJobsInEveryState(t, server, writer)
-	server.Signal(harness.SIGTERM)
-	server.Wait(harness.Timeout)
-	comment, err := json.Marshal(storeTimes{Stopped: time.Now(), Due: due})
-	var data bytes.Buffer
-	archive := zip.NewWriter(&data)
-	if err := errors.Join(err, archive.AddFS(os.DirFS(server.Dir)), archive.SetComment(string(comment)), archive.Close()); err != nil {
-		t.Fatal(err)
+func embeddedStore(agentDir string) string { return filepath.Join(agentDir, "jetstream") }
+
+// record saves the files of the server in which the commit writer has left the case's data.
+func (c storeCase) record(t *testing.T, writer, file string) {
+	s := c.write(t, c.startServer(t), writer)
+	dir := embeddedStore(s.dir)
+	if !c.embedded {
+		dir = s.server.Dir
 	}
-	harness.Equal(t, "saving the store", os.WriteFile(file, data.Bytes(), 0o644), nil)
+	if t.Failed() {
+		t.FailNow()
+	}
+	harness.Equal(t, "saving the store", packStore(file, os.DirFS(dir), s.notes), nil)
+}
+
+// packStore compresses the archive as a whole, because a store has many small files that resemble each other.
+func packStore(file string, store fs.FS, n notes) error {
+	comment, err := json.Marshal(n)
+	if err != nil {
+		return err
+	}
+	var data bytes.Buffer
+	compressed := gzip.NewWriter(&data)
+	archive := zip.NewWriter(compressed)
+	archive.RegisterCompressor(zip.Deflate, func(w io.Writer) (io.WriteCloser, error) { return flate.NewWriter(w, flate.NoCompression) })
+	err = errors.Join(archive.AddFS(store), archive.SetComment(string(comment)), archive.Close(), compressed.Close(), os.MkdirAll(filepath.Dir(file), 0o755))
+	if err != nil {
+		return err
+	}
+	return os.WriteFile(file, data.Bytes(), 0o644)
+}
+
+func unpackStore(file, dir string, n *notes) error {
+	packed, err := os.ReadFile(file)
+	if err != nil {
+		return err
+	}
+	compressed, err := gzip.NewReader(bytes.NewReader(packed))
+	if err != nil {
+		return err
+	}
+	data, err := io.ReadAll(compressed)
+	if err != nil {
+		return err
+	}
+	archive, err := zip.NewReader(bytes.NewReader(data), int64(len(data)))
+	if err != nil {
+		return err
+	}
+	return errors.Join(json.Unmarshal([]byte(archive.Comment), n), os.CopyFS(dir, archive))
 }

@@ -3,7 +3,6 @@
 package upgrade
 
 import (
-	"slices"
 	"testing"
 	"time"
 
@@ -11,36 +10,27 @@ import (
 	"github.com/fairlead/fairlead/integration/internal/harness"
 )
 
-func TestAnOlderAgentCannotIgnoreAPausedSchedule(t *testing.T) {
-	harness.Slow(t)
-	harness.Parallel(t)
-	server := harness.StartNATS(t)
-	start := func(id, binary string) *harness.Agent {
-		return harness.StartAgent(t, harness.Settings{ID: id, NATS: server.URL, Binary: binary, YAML: harness.ScheduledQueue})
-	}
-	released := harness.ReleasedAgent(t, harness.WithOutbox)
-	old, current := start("old", released), start("new", harness.Fairlead)
-	pause := func() *api.Error {
-		return current.AdminCall("POST", "/v1/queues/jobs/schedules/code/pause?key=acme", "", new(api.Paused))
-	}
-	old.SetSchedule("acme", "code", "1", api.HeaderEvery, "1h")
-	old.Queue("jobs")
-	harness.WantText(t, pause().Message, "older than 1.3.0")
-	old.Stop()
-	harness.Eventually(t, "the schedule is paused", harness.Timeout, func() bool { return pause() == nil })
-
-	old = start("old", released)
-	old.SetSchedule("acme", "code", "2", api.HeaderEvery, "1s")
-	harness.Equal(t, "paused after an older agent has set it", current.ShowSchedule("acme", "code").Paused != nil, true)
-	current.Stop()
-	harness.Eventually(t, "the older agent refuses to lead", harness.Timeout, func() bool { return old.HasWarning("paused_schedules") })
-	harness.Equal(t, "a tick was published", old.ShowSchedule("acme", "code").LastAt != nil, false)
-
-	current = start("new", harness.Fairlead)
-	current.MustRun("schedules", "resume", "jobs", "code", "--key", "acme")
-	harness.Eventually(t, "the journal no longer requires the feature", harness.Timeout, func() bool {
-		return !slices.Contains(current.Queue("jobs").JournalRequires, "paused_schedules")
-	})
-	current.Stop()
-	old.AwaitTick("acme", "code", time.Now())
+var pausedSchedule = storeCase{
+	name: "paused-schedule", writers: releasesSince(harness.WithReruns, harness.WithPausedSchedules),
+	leave: func(s *stage) {
+		a := s.start(harness.ScheduledQueue)
+		a.SetSchedule("acme", "paused", "1", api.HeaderEvery, "1h")
+		harness.Eventually(s.t, "the schedule is paused", harness.Timeout, func() bool {
+			return a.AdminCall("POST", "/v1/queues/jobs/schedules/paused/pause?key=acme", "", new(api.Paused)) == nil
+		})
+		a.SetSchedule("acme", "paused", "2", api.HeaderEvery, "1s")
+		a.SetSchedule("acme", "running", "3", api.HeaderEvery, "1s")
+		a.Stop()
+	},
+	find: func(s *stage) {
+		a := s.start(harness.ScheduledQueue)
+		a.AwaitTick("acme", "running", time.Now().Add(time.Second))
+		paused := a.ShowSchedule("acme", "paused")
+		harness.Equal(s.t, "the schedule is paused", paused.Paused != nil, true)
+		harness.Equal(s.t, "it has published a job", paused.LastAt != nil, false)
+		s.operate(a, "schedules", "resume", "jobs", "paused", "--key", "acme")
+		a.AwaitTick("acme", "paused", time.Time{})
+	},
 }
+
+func TestAPausedScheduleSurvivesAChangeOfRelease(t *testing.T) { pausedSchedule.changeRelease(t) }

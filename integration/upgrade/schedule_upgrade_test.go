@@ -18,7 +18,7 @@ import (
 
 // Leadership goes from the old release to the new one, back, and forward again.
 func TestNoTickIsDoubledDuringARollingUpgrade(t *testing.T) {
-	old := harness.ReleasedAgent(t, harness.WithErasures)
+	old := harness.ReleasedAgent(t, harness.PreviousRelease)
 	harness.Parallel(t)
 	server := harness.StartNATS(t)
 	run := func(round int, binary string) *harness.Agent {
@@ -29,10 +29,8 @@ func TestNoTickIsDoubledDuringARollingUpgrade(t *testing.T) {
 	jobs := app()
 	for round, binary := range []string{"", old, ""} {
 		next := run(round+1, binary)
-		if round == 0 { // an old leader leaves it alone, and the new one finds it
-			harness.Equal(t, "a warning without such schedules", next.HasWarning("publish no jobs"), false)
+		if round == 0 {
 			next.MustRun("schedules", "set", "jobs", "call", "--every", "1s")
-			harness.Eventually(t, "status names the old leader", harness.Timeout, func() bool { return next.HasWarning("publish no jobs, because the queue's leader agent-0 is older") })
 		}
 		if round == 1 {
 			a.Stop()
@@ -47,7 +45,6 @@ func TestNoTickIsDoubledDuringARollingUpgrade(t *testing.T) {
 	for since := time.Now(); jobs[len(jobs)-1].Key == "acme" || jobs[len(jobs)-1].EnqueuedAt.Before(since); {
 		jobs = append(jobs, a.App("main").Take(1, 1)...)
 	}
-	harness.Equal(t, "a warning at a follower of a current leader", run(4, "").HasWarning("publish no jobs"), false)
 	stored := map[string]uint64{}
 	for _, d := range jobs {
 		if seq, seen := stored[d.ID]; seen && seq != d.Seq {
@@ -57,7 +54,7 @@ func TestNoTickIsDoubledDuringARollingUpgrade(t *testing.T) {
 	}
 }
 
-// The record of a release that has been down for three days: one tick of "hourly" is to come, and none of "done".
+// Stores of 0.4.0 and earlier have this record. Its agents have been down for three days: one tick of "hourly" is to come, and none of "done".
 func TestTheProgressOfAnOlderReleaseIsHonoured(t *testing.T) {
 	harness.Virtually(t, func(t *testing.T) {
 		server, fleet := harness.StartAgents(t, harness.ScheduledQueue, 1)
@@ -132,7 +129,7 @@ func TestSchedulesWorkWithExactlyTheirPermissions(t *testing.T) {
 		}
 	}
 	setup()
-	if _, err := server.Connect().Request("$JS.API.STREAM.DELETE.FL_SCHEDULES_jobs", nil, harness.Timeout); err != nil { // as an older release sets up
+	if _, err := server.Connect().Request("$JS.API.STREAM.DELETE.FL_SCHEDULES_jobs", nil, harness.Timeout); err != nil { // a store of 0.4.0 lacks it
 		t.Fatal(err)
 	}
 	worker := harness.NewUserIdentity(t, "worker", server.URL, harness.ScheduledQueue)

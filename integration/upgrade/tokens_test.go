@@ -27,7 +27,7 @@ func TestARowIsOneJobWhicheverReleaseRepeatsIt(t *testing.T) {
 	}
 	harness.Equal(t, "a row before the older agent joins", isDuplicate(current, "before", "1"), false)
 
-	s.Binary = harness.ReleasedAgent(t, harness.WithReruns)
+	s.Binary = harness.ReleasedAgent(t, harness.PreviousRelease)
 	older := harness.StartAgent(t, s)
 	awaitTokens(false)
 	harness.Equal(t, "its repeat beside the older agent", isDuplicate(current, "before", "1"), true)

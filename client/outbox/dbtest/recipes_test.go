@@ -138,3 +138,17 @@ func TestRowsOfOtherProgramsAreRelayed(t *testing.T) {
 	expect.Equal(t, "the job with seconds", states(a.jobs("reports")), []api.JobState{api.JobDelayed})
 	expect.Equal(t, "the stats of a row that is not due", d.stats(), outbox.Stats{Rows: 1})
 }
+
+// writeAdapterRows makes the Python adapter write a row without marks, one with a scaled priority, and one with an optional plan.
+func writeAdapterRows(t *testing.T, d *database, a *agent) {
+	t.Helper()
+	const script = `import json
+from fairlead_client.adapter.queues import Queues
+def row(id, priority=0, plan=""):
+    return Queues(None, "").row("mail", b"\0\xff", key="acme", kind="k", id=id, priority=priority, scale="nearest", plan=plan, plan_inherited=bool(plan))
+print(json.dumps([row("plain"), row("scaled", priority=9), row("inherited", plan="gold")]))`
+	rows, err := clientCommand(t, a, "python3", "-c", script).Output()
+	check(t, err)
+	d.exec(`insert into outbox (queue, tenant, payload, options)
+		select r->>0, r->>1, (r->>2)::jsonb, (r->>3)::jsonb from json_array_elements($1::text::json) as r`, string(rows))
+}

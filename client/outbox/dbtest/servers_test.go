@@ -93,7 +93,6 @@ type agent struct {
 	*client.Client
 	tb      testing.TB
 	dir     string
-	binary  string // of another version than this one, or ""
 	process *testbinary.Process
 }
 
@@ -122,7 +121,7 @@ func (a *agent) start(queues ...string) {
 	}
 	binary, err := agentBinary()
 	check(a.tb, err)
-	a.process = testbinary.Start(a.tb, "agent", exec.Command(cmp.Or(a.binary, binary), "run", "--config", file))
+	a.process = testbinary.Start(a.tb, "agent", exec.Command(binary, "run", "--config", file))
 	eventually(a.tb, "the agent is ready", func() bool { return a.WaitReady(a.tb.Context()) == nil })
 }
 

@@ -29,7 +29,7 @@ type definition struct {
 	history, subscribes  bool
 	steps                bool // jobs store steps, and give way
 	sharesStorage        bool
-	// forRelease marks a queue for an older release, which has no locks, no events, no steps and no API for schedules.
+	// forRelease marks a queue for 1.3.0, which ignores the tokens of publishes.
 	forRelease             bool
 	inFlight, perKey       int
 	maxMessages, maxPerKey int
@@ -160,8 +160,7 @@ func (d definition) String() string {
 	add(&fields, d.sharesStorage && d.levels > 1, "fair_share: {storage: true, spare_slots: true, slow_start: %t, by: time}", d.startsSlowly())
 	add(&fields, d.ordered, "ordered_keys: true")
 	add(&fields, d.subscribes, `subscribe: [%s, "%s.>"]`, sharedTopic, d.name)
-	add(&fields, d.history && d.forRelease, "history: 24h")
-	add(&fields, d.history && !d.forRelease, "history: {max_age: 24h, max_payload: 10}") // enough for a name without padding
+	add(&fields, d.history, "history: {max_age: 24h, max_payload: 10}") // enough for a name without padding
 	add(&fields, d.steps && (d.fair || d.levels > 1), "steps: {give_way: 1ms}")
 	add(&fields, d.steps && !d.fair && d.levels == 1, "steps: true")
 	add(&fields, d.perKey > 0 && !d.ordered, "concurrency_per_key: %d", d.perKey)

@@ -43,7 +43,7 @@ func AgentID(agent int) string { return fmt.Sprint("agent", agent) }
 // NATS takes long, so it is chosen mainly for queues with a job timeout that the freeze can exceed.
 func drawFault(t *rapid.T, st *messageStyle) stepAction {
 	kind := oneOf(t, agentStopped, agentStopped, agentStopped, agentKilled, agentKilled, brokerRestarted)
-	if kind == agentStopped && !st.queue.forRelease && oneIn(t, 2) {
+	if kind == agentStopped && oneIn(t, 2) {
 		kind = agentRestarted
 	}
 	if st.queue.timeout > time.Second && oneIn(t, 2) || oneIn(t, 30) {

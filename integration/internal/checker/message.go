@@ -75,7 +75,7 @@ func (s *messageStyle) drawMessage(t *rapid.T) message {
 		m.replace, m.dedup = oneIn(t, s.replaceOneIn), oneOf(t, s.dedups...)
 	}
 	m.kind = oneOf(t, "", "mail", "sync")
-	if !s.queue.ordered && !s.queue.forRelease && oneIn(t, s.lockOneIn) {
+	if !s.queue.ordered && oneIn(t, s.lockOneIn) {
 		m.lock, m.limit = oneOf(t, "doc", "doc", "mail"), oneOf(t, 0, 0, 2)
 	}
 	if oneIn(t, s.delayOneIn) {

@@ -15,40 +15,40 @@ type action func(*session)
 // An operation is a kind of call that a script can make, such as a publish or a cancel. Its draw function generates an
 // action with random arguments.
 type operation struct {
-	name          string
-	weight        int
-	always        bool // every script can draw this operation
-	needsNewAgent bool // older releases do not support it
-	draw          func(*rapid.T, *messageStyle) action
+	name   string
+	weight int
+	always bool // every script can draw this operation
+
+	draw func(*rapid.T, *messageStyle) action
 }
 
 var operations = []operation{
 	{name: "publish", weight: 10, always: true, draw: drawPublish},
 	{name: "batch", weight: 3, draw: drawBatch},
-	{name: "emit", weight: 5, needsNewAgent: true, draw: drawEmit},
-	{name: "set a schedule", weight: 2, needsNewAgent: true, draw: drawSetSchedule},
-	{name: "delete a schedule", weight: 1, needsNewAgent: true, draw: drawDeleteSchedule},
-	{name: "await a tick", weight: 2, needsNewAgent: true, draw: drawAwaitTick},
-	{name: "pause a schedule", weight: 1, needsNewAgent: true, draw: drawPauseSchedule},
+	{name: "emit", weight: 5, draw: drawEmit},
+	{name: "set a schedule", weight: 2, draw: drawSetSchedule},
+	{name: "delete a schedule", weight: 1, draw: drawDeleteSchedule},
+	{name: "await a tick", weight: 2, draw: drawAwaitTick},
+	{name: "pause a schedule", weight: 1, draw: drawPauseSchedule},
 	{name: "pull", weight: 4, always: true, draw: drawPull},
 	{name: "settle", weight: 5, always: true, draw: drawSettle},
 	{name: "pull and settle", weight: 5, always: true, draw: drawWork},
 	{name: "ack with the next pull", weight: 4, always: true, draw: drawCycle},
-	{name: "run a job with steps", weight: 6, needsNewAgent: true, draw: drawResumableRun},
-	{name: "store or read steps", weight: 3, needsNewAgent: true, draw: drawStepCall},
+	{name: "run a job with steps", weight: 6, draw: drawResumableRun},
+	{name: "store or read steps", weight: 3, draw: drawStepCall},
 	{name: "ack again", weight: 2, draw: drawAckAgain},
 	{name: "cancel", weight: 3, draw: drawCancel},
 	{name: "purge", weight: 1, draw: drawPurge},
 	{name: "pause or resume", weight: 1, draw: drawPause},
-	{name: "pause a kind", weight: 2, needsNewAgent: true, draw: drawPauseKind},
-	{name: "wake", weight: 1, needsNewAgent: true, draw: drawWake},
-	{name: "ask why jobs wait", weight: 1, always: true, needsNewAgent: true, draw: drawExplain},
+	{name: "pause a kind", weight: 2, draw: drawPauseKind},
+	{name: "wake", weight: 1, draw: drawWake},
+	{name: "ask why jobs wait", weight: 1, always: true, draw: drawExplain},
 	{name: "end a snooze", weight: 1, draw: drawResume},
 	{name: "assign a plan", weight: 1, draw: drawAssign},
 	{name: "erase a tenant", weight: 1, draw: drawErase},
 	{name: "crash", weight: 2, draw: drawCrash},
 	{name: "retry a dead letter", weight: 2, draw: drawRetry},
-	{name: "rerun a job", weight: 2, needsNewAgent: true, draw: drawRerun},
+	{name: "rerun a job", weight: 2, draw: drawRerun},
 	{name: "look up", weight: 3, draw: drawLookup},
 	{name: "list", weight: 1, draw: drawList},
 	{name: "count", weight: 1, draw: drawCount},

@@ -112,7 +112,7 @@ func (o *oracle) addPublished() {
 		}
 		stored := p.outcome == confirmed && !p.duplicate
 		j := &job{message: p.message, origin: p.call, publish: p, certain: stored && !p.event, promised: stored && p.event}
-		j.exclusive = !o.queue.forRelease && (j.replace || j.wantsUnique())
+		j.exclusive = j.replace || j.wantsUnique()
 		if j.certain {
 			if other := o.bySeq(p.seq); other != nil {
 				o.report(promiseStored, p.to, j, "got the sequence of %v", other)

@@ -58,8 +58,7 @@ type stepAction struct {
 // Draw generates the plan for the given seed.
 func Draw(seed int) Plan { return draw(seed, false) }
 
-// DrawForRelease generates a plan that an older release can run. The plan uses no locks, no events, no steps and no API
-// calls for schedules.
+// DrawForRelease generates a plan that 1.3.0 can run. The plan uses no tokens of publishes.
 func DrawForRelease(seed int) Plan { return draw(seed, true) }
 
 func draw(seed int, forRelease bool) Plan {
@@ -73,12 +72,10 @@ func draw(seed int, forRelease bool) Plan {
 		}
 		p.scripts = append(p.scripts, script{queue: drillQueue, drill: drawDrill(t)})
 		p.Distance = oneOf(t, 0, 250*time.Microsecond, time.Millisecond)
-		if !forRelease {
-			for range oneOf(t, 0, 1, 2) {
-				p.pipelineFaults = append(p.pipelineFaults, oneOf(t, agentStopped, agentRestarted, agentKilled, brokerRestarted, brokerFilled))
-			}
-			p.restores = oneIn(t, 2)
+		for range oneOf(t, 0, 1, 2) {
+			p.pipelineFaults = append(p.pipelineFaults, oneOf(t, agentStopped, agentRestarted, agentKilled, brokerRestarted, brokerFilled))
 		}
+		p.restores = oneIn(t, 2)
 		return p
 	}).Example(seed)
 }
@@ -102,13 +99,10 @@ func (p Plan) Settings() string {
 
 func drawScript(t *rapid.T, name string, forRelease bool) script {
 	s := script{queue: drawDefinition(t, name), drill: drawDrill(t)}
-	s.queue.forRelease, s.queue.subscribes = forRelease, s.queue.subscribes && !forRelease
-	s.queue.steps, s.queue.sharesStorage = s.queue.steps && !forRelease, s.queue.sharesStorage && !forRelease
-	if !forRelease {
-		s.queue.pressure, s.pipelines = drawPressure(t, s.queue), drawPipelines(t, s.queue)
-	}
+	s.queue.forRelease = forRelease
+	s.queue.pressure, s.pipelines = drawPressure(t, s.queue), drawPipelines(t, s.queue)
 	style := drawStyle(t, s.queue)
-	choices := slices.DeleteFunc(drawMix(t), func(op operation) bool { return op.needsNewAgent && forRelease })
+	choices := drawMix(t)
 	faults := oneOf(t, 0, 1, 1, 2)
 	length := oneOf(t, 30, 45, 60)
 	for i := range length {

@@ -55,9 +55,6 @@ func buildGoWorker(t *testing.T, tree string) string {
 	}
 	binary := filepath.Join(filepath.Dir(Fairlead), fmt.Sprint("worker", len(goWorkers)))
 	args := []string{"build", "-C", tree, "-o", binary, filepath.Join(source, "main.go")}
-	if !strings.HasPrefix(filepath.Base(tree), JournalV1) {
-		args = append(args, filepath.Join(source, "snooze.go"))
-	}
 	// A file named on the command line takes its imports from the module of the working directory.
 	if out, err := exec.Command("go", args...).CombinedOutput(); err != nil {
 		t.Fatalf("building the Go worker: %v\n%s", err, out)

@@ -4,14 +4,13 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
 	"github.com/fairlead/fairlead/internal/testkit/longtest"
 )
 
-// These are the commits of earlier releases, whose programs and stored data must keep working.
+// These are the commits of earlier releases, whose stored data must keep working.
 const (
 	BeforeJournal  = "65bc27f"
 	JournalV1      = "e89be54"
@@ -28,6 +27,12 @@ const (
 	WithReruns     = "402e2d92"
 )
 
+// PreviousRelease can share a queue with the code under test, and NewestRefusedRelease cannot.
+const (
+	PreviousRelease      = WithReruns
+	NewestRefusedRelease = WithOutbox
+)
+
 // These commits are no releases, but their stored data must keep working too. Each has introduced a format.
 const (
 	WithLeftJobs        = "5840dc46" // a stopping agent leaves its running jobs to the next one
@@ -39,17 +44,10 @@ const (
 	WithPausedSchedules = "c5f2b3a8" // a schedule can be paused
 )
 
-// JournalReleases lists the releases that can share a queue with the code under test. They are the commits in
-// .ci/releases.
+// JournalReleases lists the releases that have a journal. They are the commits in .ci/releases.
 var JournalReleases = []string{
 	JournalV1, WithJobTable, WithErasures, WithEvents, WithSteps, WithSignals, WithFollowUps, WithSpareSlots, WithStepLogs,
 	WithAdoption, WithOutbox, WithReruns,
-}
-
-// Rolled returns those of the given releases whose programs and rolling upgrades this run tests; see [longtest.Releases].
-func Rolled(releases []string) []string {
-	selected := longtest.Releases(JournalReleases)
-	return slices.DeleteFunc(slices.Clone(releases), func(commit string) bool { return !slices.Contains(selected, commit) })
 }
 
 // ReleaseTree returns a folder with the source of an earlier commit and its agent, named fairlead.

@@ -1,6 +1,6 @@
 // Command worker runs the jobs of the torture and compatibility tests with the Go client: worker LOG.
 // A payload is "ID KIND". The id of each job that succeeds is appended to LOG.
-// This file uses only the API of the oldest supported client, because it is also built against that.
+// It is also built against the client of the previous release.
 package main
 
 import (
@@ -14,9 +14,6 @@ import (
 
 	"github.com/fairlead/fairlead/client"
 )
-
-// snooze returns the error that snoozes a job in its first delivery, and nil in later ones.
-var snooze func(m *client.Message, kind string) error
 
 func main() {
 	succeeded, err := os.OpenFile(os.Args[1], os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o600)
@@ -32,10 +29,10 @@ func main() {
 			return errors.New("the first attempt fails")
 		case kind == "bad":
 			return client.Reject(errors.New("a bad job"))
-		case kind == "snoozes" || kind == "throttled":
-			if err := snooze(m, kind); err != nil {
-				return err
-			}
+		case kind == "snoozes" && m.Attempt+m.Snoozes == 1:
+			return client.Snooze(500*time.Millisecond, nil)
+		case kind == "throttled" && m.Attempt+m.Snoozes == 1:
+			return client.SnoozeKey(100*time.Millisecond, nil)
 		}
 		_, err := fmt.Fprintln(succeeded, id)
 		return err

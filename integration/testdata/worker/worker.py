@@ -4,8 +4,7 @@ import os
 import sys
 import time
 
-import fairlead_client
-from fairlead_client import Reject, Worker, run
+from fairlead_client import Reject, Snooze, Worker, run
 
 succeeded = os.open(sys.argv[1], os.O_APPEND | os.O_CREAT | os.O_WRONLY, 0o600)
 
@@ -19,8 +18,7 @@ def handle(message):
     if kind == "bad":
         raise Reject("a bad job")
     if kind in ("snoozes", "throttled") and message.attempt + message.snoozes == 1:
-        snooze = fairlead_client.Snooze  # the oldest supported client has none to import
-        raise snooze("100ms", scope="key") if kind == "throttled" else snooze("500ms")
+        raise Snooze("100ms", scope="key") if kind == "throttled" else Snooze("500ms")
     os.write(succeeded, f"{job}\n".encode())
 
 

@@ -7,15 +7,6 @@ import (
 	"testing"
 )
 
-func TestWhichReleasesRun(t *testing.T) {
-	for variable, want := range map[string]string{"": "a d e", "1": "a b c d e"} {
-		t.Setenv("ALL_TESTS", variable)
-		if got := strings.Join(Releases(strings.Fields("a b c d e")), " "); got != want {
-			t.Errorf("with ALL_TESTS=%s: got %q, want %q", variable, got, want)
-		}
-	}
-}
-
 func TestWhichReleasesAreBuilt(t *testing.T) {
 	text, err := os.ReadFile("../../../.ci/releases")
 	if err != nil {
@@ -24,7 +15,7 @@ func TestWhichReleasesAreBuilt(t *testing.T) {
 	all := strings.Fields(string(text))
 	t.Setenv("LONG_TESTS", "1")
 	t.Setenv("FAIRLEAD_SLOW", "")
-	for variable, want := range map[string][]string{"": slices.Concat(all[:1], []string{"85292a10"}, all[len(all)-2:]), "1": all} {
+	for variable, want := range map[string][]string{"": all[len(all)-2:], "1": all} {
 		t.Setenv("ALL_TESTS", variable)
 		var got []string
 		for _, commit := range all {
