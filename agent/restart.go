@@ -24,16 +24,6 @@ const (
 	StopOnFailure                    // see [Agent.Done]
 )
 
-// Successor says when the next agent will listen on a stopping agent's socket.
-type Successor int
-
-// The successors of an agent.
-const (
-	SuccessorUnknown Successor = iota // the agent may be restarting, or stopping for good
-	SuccessorAtOnce                   // the agent is restarting
-	SuccessorLater                    // the agent is not restarting
-)
-
 const (
 	// No job starts while an agent waits for those that its successor could adopt. So it only lets short jobs end, for
 	// restartPatience before a restart, and for unknownPatience if there may be one.
@@ -62,18 +52,6 @@ func (a *Agent) DrainToStop(ctx context.Context, cause StopCause) error {
 	default: // no other agent can take the jobs of an embedded server, so returning them would only make them run twice
 		leaves = embedded && !a.o.Temporary
 	}
-	return a.drainToStop(ctx, cause, leaves)
-}
-
-// DrainForAdoption is like [Agent.DrainToStop], but leaves running jobs to the next agent whichever server the agent uses.
-//
-// With [SuccessorAtOnce], it waits only for a second. With [SuccessorUnknown], it waits for five, unless the configuration
-// sets drain_timeout. In both cases, it waits for up to drain_timeout while a job could not safely be adopted.
-func (a *Agent) DrainForAdoption(ctx context.Context, next Successor) error {
-	return a.drainToStop(ctx, map[Successor]StopCause{SuccessorAtOnce: StopToRestart, SuccessorLater: StopForGood}[next], true)
-}
-
-func (a *Agent) drainToStop(ctx context.Context, cause StopCause, leaves bool) error {
 	book, settings := a.node.Book, a.node.Settings()
 	if cause != StopWithCommand { // a job may have crashed the command
 		book.ExpectStop()

@@ -2,7 +2,6 @@ package broker
 
 import (
 	"context"
-	"errors"
 	"maps"
 	"strconv"
 	"time"
@@ -19,8 +18,6 @@ import (
 	"github.com/fairlead/fairlead/internal/nats/delays"
 	"github.com/fairlead/fairlead/internal/nats/headers"
 	"github.com/fairlead/fairlead/internal/nats/wire"
-	"github.com/fairlead/fairlead/internal/records/finder"
-	"github.com/fairlead/fairlead/internal/records/legacy"
 	"github.com/fairlead/fairlead/internal/records/tracker"
 )
 
@@ -117,7 +114,7 @@ func (l *delayedPublish) resolveDuplicate(seq uint64) (r Receipt, after uint64, 
 	var first queue.DelayedJob
 	if s != nil {
 		first, _ = l.c.Delays.Job(name, s)
-	} else if mark, gone, err := (legacy.Marks{Delays: l.c.Delays}).Latest(ctx, name, l.subject.Token, l.job.ID); mark > seq || err != nil {
+	} else if mark, gone, err := (delays.Marks{Delays: l.c.Delays}).Latest(ctx, name, l.subject.Token, l.job.ID); mark > seq || err != nil {
 		l.job.Follows = gone
 		return r, mark, err
 	}
@@ -171,14 +168,11 @@ func (c *Client) askDecision(ctx context.Context, name string, d leader.Delays) 
 	if c.Lead == nil {
 		return nil, nil
 	}
-	answer, err := c.Lead(ctx, name, leader.Do{Delays: &d}.Optional())
+	answer, err := c.Lead(ctx, name, leader.Do{Delays: &d})
 	if err != nil {
 		return nil, err
 	}
 	c.leaderless.Delete(name)
-	if answer.Ruling != nil {
-		c.leaderDecides.Store(name, true)
-	}
 	return answer.Ruling, nil
 }
 
@@ -186,7 +180,6 @@ func (c *Client) askDecision(ctx context.Context, name string, d leader.Delays) 
 // leader, and wakes the callers that are waiting for a job so that they ask the new leader. NewLeader does not block.
 func (c *Client) NewLeader(name string) {
 	c.leaderless.Delete(name)
-	c.leaderDecides.Delete(name)
 	c.Jobs.Wake(name)
 }
 
@@ -200,9 +193,6 @@ func (c *Client) CancelDelayed(ctx context.Context, q config.Queue, handle strin
 		return false, err
 	}
 	n, err := c.cancelAtLeader(ctx, q.Name, tracker.Selection{Handle: handle})
-	if n == 0 && errors.Is(err, finder.ErrOldLeader) {
-		return c.legacyCanceller().Cancel(ctx, q, "*", handle, api.JobCancelled)
-	}
 	return n > 0, err
 }
 
@@ -210,16 +200,11 @@ func (c *Client) CancelDelayed(ctx context.Context, q config.Queue, handle strin
 // valid even if there is an error. A job that enters the queue meanwhile is not cancelled, so the caller must cancel it
 // in the queue.
 func (c *Client) CancelAllDelayed(ctx context.Context, q config.Queue, r api.CancelRequest) (int, error) {
+	which := tracker.Selection{Key: r.Key, ID: r.ID, Most: r.Max}
 	if r.Kind != nil {
-		return c.cancelAtLeader(ctx, q.Name, tracker.Selection{Key: r.Key, Most: r.Max}.OfKind(*r.Kind))
+		which.Kind = *r.Kind
 	}
-	n, err := c.cancelAtLeader(ctx, q.Name, tracker.Selection{Key: r.Key, ID: r.ID, Most: r.Max})
-	if !errors.Is(err, finder.ErrOldLeader) {
-		return n, err
-	}
-	r.Max = max(r.Max-n, 0) // Max was not reached, or there would be no error
-	more, err := c.legacyCanceller().CancelAll(ctx, q, r)
-	return n + more, err
+	return c.cancelAtLeader(ctx, q.Name, which)
 }
 
 // EraseDelayed cancels all delayed jobs of the given tenant, and returns how many it cancelled. That count is valid
@@ -230,17 +215,8 @@ func (c *Client) EraseDelayed(ctx context.Context, queue, key string) (int, erro
 }
 
 // cancelAtLeader asks the leader of the named queue to cancel the selected delayed jobs, and returns how many were
-// cancelled. It returns [finder.ErrOldLeader] if the leader is too old to cancel delayed jobs.
-//
-// It first sends an empty request to detect such a leader. An old leader must not receive the cancellation itself,
-// because it would mistake it for a request to list jobs, and would index the whole queue.
+// cancelled.
 func (c *Client) cancelAtLeader(ctx context.Context, name string, which tracker.Selection) (int, error) {
-	switch decision, err := c.askDecision(ctx, name, leader.Delays{}); {
-	case err != nil:
-		return 0, err
-	case decision == nil:
-		return 0, finder.ErrOldLeader
-	}
 	done, err := c.Jobs.CancelDelayed(ctx, name, which)
 	return done.Waiting, err
 }

@@ -102,11 +102,6 @@ func (c *Client) checkSubscribers(m *nats.Msg, p *Publication, subscribers []con
 			return &api.Error{Code: api.CodePayloadTooLarge, Message: "the event is larger than the limits.max_bytes setting of queue " + q.Name +
 				", which subscribes to the topic. Send a smaller payload, or raise that limit"}
 		}
-		if p.Lock != "" {
-			if err := c.CheckLocks(q.Name); err != nil {
-				return err
-			}
-		}
 	}
 	return nil
 }

@@ -27,7 +27,7 @@ const (
 // id. It returns one status for each message. An older leader cannot answer this question. All statuses are then zero,
 // which means that the ids are still blocked.
 func (c *Client) Standings(ctx context.Context, name string, holders []queue.Holder) ([]queue.Standing, error) {
-	answer, err := c.Lead(ctx, name, leader.Do{Standings: holders}.Optional())
+	answer, err := c.Lead(ctx, name, leader.Do{Standings: holders})
 	if err != nil {
 		return nil, err
 	}

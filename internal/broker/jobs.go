@@ -62,7 +62,7 @@ func (c *Client) report(queue string, q tracker.Query) error {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), reportTimeout)
 	defer cancel()
-	_, err := c.Lead(ctx, queue, leader.Do{Jobs: tracker.Encode(q)}.Optional())
+	_, err := c.Lead(ctx, queue, leader.Do{Jobs: tracker.Encode(q)})
 	return err
 }
 

@@ -26,8 +26,6 @@ const generatedIDPrefix = "~"
 
 // Publication is a job to be published. The caller must have validated its fields, and decoded its tenant key.
 type Publication struct {
-	api.Attributes
-
 	Level  int              // the priority level; 0 is the highest, and -1 means the queue's default
 	Key    string           // the decoded tenant key; "" means no tenant
 	Weight fairshare.Weight // 0 if the publisher gave none

@@ -31,7 +31,6 @@ type publisher struct {
 	*lanes.Path
 	writer     *groupcommit.Writer
 	idStatuses idStatusBatcher
-	locks      lockPermit
 }
 
 // publisherOf returns the publisher for a queue, and creates it on first use.
@@ -43,7 +42,7 @@ func (c *Client) publisherOf(queue string) *publisher {
 		writer := groupcommit.New(queueStream{c.wire, c, queue})
 		path := lanes.New(writer, leaderAdapter{c, queue}, c.names.SubjectPrefix(queue))
 		path.Meter, path.WouldBeNew = c.Shares(queue).meters[api.StoreJobs], c.wire.WouldBeNew
-		have, _ = c.publishers.LoadOrStore(queue, &publisher{Path: path, writer: writer, idStatuses: idStatusBatcher{c: c, queue: queue}, locks: lockPermit{c: c, queue: queue}})
+		have, _ = c.publishers.LoadOrStore(queue, &publisher{Path: path, writer: writer, idStatuses: idStatusBatcher{c: c, queue: queue}})
 	}
 	return have.(*publisher)
 }

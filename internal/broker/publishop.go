@@ -55,7 +55,7 @@ func (c *Client) publishAt(now time.Time, q *config.Queue, p Publication, done f
 	if p.ID != "" {
 		arrival.ID = j.qualifiedID()
 	}
-	arrival.NeedsQuery = arrival.Exclusive || p.checksToken() || p.Lock != "" && !j.publisher.locks.isValid()
+	arrival.NeedsQuery = arrival.Exclusive || p.checksToken()
 	var fastPath bool
 	if j.ticket, fastPath = j.publisher.Arrive(arrival); fastPath {
 		j.sendFastPath(done)
@@ -90,22 +90,16 @@ func (j *publishOp) shareLimit() storage.Pressure {
 // runSlowPath performs a publish that has to ask the leader or wait for earlier publishes. It blocks until the publish
 // has ended.
 func (j *publishOp) runSlowPath() (Receipt, error) {
-	var err error
-	if j.Lock != "" {
-		err = j.publisher.locks.await()
-	}
-	// Wait even if the lock was refused. Otherwise this ticket would end early, and let the next publish of the id
-	// overtake an earlier one.
 	j.ticket.AwaitID()
-	if err == nil && j.checksToken() {
-		var earlier Receipt
-		if earlier, err = j.awaitTokenCheck(); earlier.Duplicate {
+	if j.checksToken() {
+		switch earlier, err := j.awaitTokenCheck(); {
+		case earlier.Duplicate:
 			return earlier, nil
+		case err != nil:
+			return Receipt{}, err
 		}
 	}
 	switch {
-	case err != nil:
-		return Receipt{}, err
 	case j.Replace:
 		return j.replace()
 	case j.dedupsUnfinished():

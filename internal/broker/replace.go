@@ -72,12 +72,8 @@ func (j *publishOp) replaceWith(r *queue.Replacement, since time.Time) (Receipt,
 	}
 	r.Seq, r.Handle = receipt.Seq, receipt.Delayed
 	ctx := context.Background()
-	switch done, err := j.c.Lead(ctx, j.queue.Name, leader.Do{Replace: r}); {
-	case err != nil && r.Handle != "":
+	if _, err := j.c.Lead(ctx, j.queue.Name, leader.Do{Replace: r}); err != nil && r.Handle != "" {
 		return Receipt{}, wire.Explain(wire.ErrOutcomeUnknown, "the job is stored, but the queue's leader has not yet removed the older jobs with the same id")
-	case err == nil && done.Replaced != "":
-		// If this fails and the old job enters the queue, the leader ends it there.
-		_, _ = j.c.legacyCanceller().Cancel(ctx, *j.queue, j.token, done.Replaced, api.JobReplaced)
 	}
 	return receipt, nil
 }

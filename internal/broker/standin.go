@@ -9,7 +9,6 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/fairlead/fairlead/internal/core/queue"
-	"github.com/fairlead/fairlead/internal/leader"
 	"github.com/fairlead/fairlead/internal/nats/headers"
 	"github.com/fairlead/fairlead/internal/nats/wire"
 )
@@ -34,7 +33,7 @@ func isStandIn(h nats.Header) bool { return len(h[headers.StandIn]) > 0 }
 // The publish continues even if the placeholder cannot be stored, for example because the queue is full. The job's id
 // is then compared only with the ids of other delayed jobs.
 func (j *publishOp) storeStandIn(m *nats.Msg) (Receipt, error) {
-	if !headers.HasWindow(m.Header) || strings.HasPrefix(m.Header.Get(headers.MsgID), generatedIDPrefix) || !j.c.leaderDecidesDelays(j.queue.Name) || j.willBeRefused() {
+	if !headers.HasWindow(m.Header) || strings.HasPrefix(m.Header.Get(headers.MsgID), generatedIDPrefix) || j.c.Lead == nil || j.willBeRefused() {
 		return Receipt{}, nil
 	}
 	// An older leader remembers that a message has ended only if the message has an id.
@@ -65,15 +64,4 @@ func (j *publishOp) willBeRefused() bool {
 func (j *publishOp) isHeldByDelayed() bool {
 	statuses, err := j.c.Standings(context.Background(), j.queue.Name, []queue.Holder{{ID: j.qualifiedID()}})
 	return err == nil && statuses[0].Delayed.Taken && !statuses[0].Delayed.Entered
-}
-
-// leaderDecidesDelays reports whether the named queue's leader is new enough to track delayed jobs. This matters
-// because a delayed publish stores a placeholder in the queue's stream, which an older leader could mistake for a
-// waiting job. The call can block while it asks the leader. A positive result is cached.
-func (c *Client) leaderDecidesDelays(name string) bool {
-	if _, known := c.leaderDecides.Load(name); known {
-		return true
-	}
-	decision, _ := c.askDecisionBriefly(name, leader.Delays{})
-	return decision != nil
 }

@@ -36,7 +36,7 @@ func (m *Member) Adopt(seq uint64, token journal.Delivery, done func(queue.Statu
 }
 
 // Transfer is like [Member.Adopt], but takes the whole request, whose number it fills in. With the status ok, the callback
-// also gets the job's slot and its attempt. The attempt is nil if the leader is too old to say.
+// also gets the job's slot and its attempt.
 func (m *Member) Transfer(r Adopt, done func(queue.Status, *inflight.Job, *inflight.Attempt)) {
 	m.lastTakeNo++
 	r.No = m.lastTakeNo

@@ -1,7 +1,5 @@
 package leader
 
-import ()
-
 const (
 	// handOversPerHeartbeat limits how many queues one agent hands over per heartbeat interval.
 	handOversPerHeartbeat = 16
@@ -23,7 +21,7 @@ const (
 func (l *leader) tryHandOver(r *Request, reply func(*Answer)) bool {
 	now, beat, e := l.w.Now(), l.m.o.Beat, &l.m.election
 	switch {
-	case r.Near || !r.Peer.Willing || !understandsAll(r.Peer):
+	case r.Near || !r.Peer.Willing || !isSupported(r.Peer.Features):
 		return false
 	case r.Peer.Leads > l.fleet.fewestLeads+Imbalance/2: // another agent leads still fewer, so the queue would move again
 		return false

@@ -124,7 +124,7 @@ func TestADeposedLeaderCannotProveThatAJobIsUnfinished(t *testing.T) {
 		s.store(1, "p0.k1")
 		l := s.depose(journal.Delivery{Boot: "z", Take: 1})
 		s.agents[0].run(func() {
-			l.handleOptional(&Do{Ended: []uint64{1}, ProveUnfinished: prove}, func(a *Answer) { answered = a != nil })
+			l.handleDo(&Do{Ended: []uint64{1}, ProveUnfinished: prove}, func(a *Answer) { answered = a != nil })
 		})
 		s.run(sec)
 		expect.Equal(t, "the deposed leader has answered", answered, !prove)
@@ -141,7 +141,7 @@ func TestAWakeWaitsUntilTheJobTableIsRebuilt(t *testing.T) {
 	var answer *Answer
 	s.agents[0].run(func() {
 		l.q.Forget()
-		l.handleOptional(&Do{Wake: &queue.Wake{Key: new("other")}}, func(a *Answer) { answer = a })
+		l.handleDo(&Do{Wake: &queue.Wake{Key: new("other")}}, func(a *Answer) { answer = a })
 		expect.Equal(t, "the rest of the table is left for later steps", l.q.Indexing(), true)
 		l.startListing()
 	})

@@ -8,14 +8,13 @@ import (
 	"github.com/fairlead/fairlead/internal/core/queue"
 )
 
-// Delays is a request to the leader about delayed jobs. Set exactly one field besides ReadAfter and Stream, and send the request
-// with [Do.Optional].
+// Delays is a request to the leader about delayed jobs. Set exactly one field besides ReadAfter and Stream.
 type Delays struct {
 	// Published reports a delayed job that was just stored. The answer has a Claim.
 	Published *queue.DelayedJob `json:"published,omitempty"`
 	// Suppressed asks for the Claim on an id, after JetStream has reported a delayed job as a duplicate.
 	Suppressed *Suppressed `json:"suppressed,omitempty"`
-	// Reading announces a read of due jobs. The answer has a Stamp, unless the leader runs an older version.
+	// Reading announces a read of due jobs. The answer has a Stamp.
 	Reading bool `json:"reading,omitempty"`
 	// Due asks which of these jobs are to be copied into the queue. The leader removes the others.
 	Due []queue.DelayedJob `json:"due,omitempty"`
@@ -88,7 +87,7 @@ func (l *leader) handleDelays(d *Delays, reply func(*Answer)) {
 }
 
 // isOutdated reports whether a read that began after the stamp may have returned jobs whose end this leader does not
-// know. Older agents send no stamp.
+// know.
 func (l *leader) isOutdated(stamp *delayed.Stamp) bool {
 	if stamp == nil || l.m.isDisabled(ruleCurrentRead) {
 		return false

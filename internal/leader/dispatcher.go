@@ -206,15 +206,14 @@ func (l *leader) commitTake(t *pendingTake, empty bool) {
 		return
 	}
 	deliver := func() { l.awaitContent(t, send) }
-	if observer, ok := l.tracker.(Observer); ok && len(t.taken) > 0 {
-		deliver = observer.AfterStarts(deliver)
+	if len(t.taken) > 0 {
+		deliver = l.trackerOrNoop().AfterStarts(deliver)
 	}
 	l.commit(deliver)
 }
 
 // answerTake sends the answer to a request for jobs, with the jobs that were assigned to it. If the queue is now empty,
-// it then registers the requesting agent to be woken when there is work. The answer must go first, because older agents
-// ignore a wake-up that arrives before the answer.
+// it then registers the requesting agent to be woken when there is work.
 func (l *leader) answerTake(t *pendingTake, a Answer) {
 	a.Taken = t.taken
 	t.reply(l.stampAnswer(a))

@@ -8,54 +8,13 @@ import (
 // handleDo routes a request from an operator or a publisher to its handler.
 func (l *leader) handleDo(d *Do, reply func(*Answer)) {
 	switch {
-	case d.Room != nil && l.q.HasUpperListing(): // after the listing, the request would evict jobs for a publisher that has given up
-		reply(l.stampAnswer(Answer{State: Wait}))
 	case d.Room != nil:
-		if l.cleaning { // the running cleanup is about to free capacity
-			l.afterCleanup = append(l.afterCleanup, func() { reply(l.stampAnswer(Answer{})) })
-			return
-		}
-		l.capacityRequests = append(l.capacityRequests, &capacityRequest{Room: *d.Room, reply: reply})
-		l.freeCapacity()
+		l.handleRoom(*d.Room, reply)
 	case d.Numbers != nil:
 		l.handleNumbers(*d.Numbers, l.withDelayedCounts(d, reply))
 	case d.Progress != nil:
 		l.recordProgress(d.Progress)
 		reply(l.stampAnswer(Answer{}))
-	case l.handleOptional(d, reply):
-	case d.Plan != nil && d.Unassigned:
-		plan, from := l.q.UnassignedPlan(*d.Plan)
-		reply(l.stampAnswer(Answer{Plan: plan, PlanFrom: from}))
-	case d.Plan != nil: // must follow all cases that Do.Optional can wrap
-		reply(l.stampAnswer(Answer{Plan: l.q.PlanOf(*d.Plan)}))
-	case d.Peek != nil && (d.Peek.Sure || !l.q.HasListing()):
-		l.whenCounted(reply, func(Ends) { l.peek(d.Peek, 0, nil, reply) })
-	case d.Peek != nil:
-		l.peek(d.Peek, 0, nil, reply)
-	case d.Newest != nil:
-		newest := l.q.IDs(l.w.Now()).Newest(*d.Newest)
-		reply(l.stampAnswer(Answer{Newest: &newest}))
-	case d.Where > 0:
-		l.readOne(d.Where, func(m *queue.Message) {
-			var found journal.Newest
-			if m != nil && m.Replaces != nil {
-				found = m.Replaces.Newest
-				found.Seq, found.Line, found.Handle = m.Seq, m.Line, m.Delayed
-			} else if m != nil {
-				found = journal.Newest{Seq: m.Seq, Line: m.Line, Since: m.Stored}
-			}
-			reply(l.stampAnswer(Answer{Newest: &found}))
-		})
-	case d.Replace != nil:
-		l.pendingVersions = append(l.pendingVersions, pendingVersion{d.Replace, reply})
-	case d.Purge != nil:
-		l.handlePurge(d.Purge, reply)
-	}
-}
-
-// handleOptional routes the requests that [Do.Optional] can wrap, and reports whether d is one of them.
-func (l *leader) handleOptional(d *Do, reply func(*Answer)) bool {
-	switch {
 	case (d.Jobs != nil || d.Wake != nil || d.Failed != nil || d.Delivered != nil) && l.q.Indexing():
 		l.w.After(noticePause, l.unlessStopped(func() { l.handleDo(d, reply) }))
 	case d.Jobs != nil:
@@ -71,39 +30,83 @@ func (l *leader) handleOptional(d *Do, reply func(*Answer)) bool {
 	case d.Ended != nil:
 		l.handleEnded(d.Ended, d.ProveUnfinished, reply)
 	case d.Delivered != nil:
-		if l.q.ReturnUnarrived(l.w.Now(), d.Delivered) {
-			l.commit(func() { reply(l.stampAnswer(Answer{})) })
-		} else {
-			l.commit(l.unlessStopped(func() { l.handleDo(d, reply) }))
-		}
-		l.makeProgress()
+		l.handleDelivered(d, reply)
 	case d.Failed != nil:
 		l.handleFailed(d.Failed, reply)
 	case d.Storage != nil:
 		l.q.ReportStorage(l.w.Now(), d.Storage)
 		reply(l.stampAnswer(Answer{}))
 		l.makeProgress()
-	case d.Locks:
-		l.permit(locksFeature, Answer{Locks: true}, reply)
-	case d.PauseKinds:
-		l.permit(pausedKindsFeature, Answer{Granted: true}, reply)
-	case d.PauseSchedules:
-		l.permit(pausedSchedulesFeature, Answer{Granted: true}, reply)
-	case d.PurgeKind != nil:
-		l.handlePurge(d.PurgeKind, reply)
+	case d.previousDo != previousDo{}:
+		l.handlePrevious(&d.previousDo, reply)
 	case d.Wake != nil:
-		woken := l.q.Wake(l.w.Now(), *d.Wake)
-		l.proveLeadership() // a deposed leader must not answer before its successor
-		l.commit(func() { reply(l.stampAnswer(Answer{Woken: &woken})) })
-		l.makeProgress()
+		l.handleWake(*d.Wake, reply)
 	case d.Steps != nil:
 		l.handleSteps(d.Steps, reply)
 	case d.Outcomes != nil:
 		reply(l.stampAnswer(Answer{Outcomes: new(l.q.OutcomesOf(l.w.Now(), d.Outcomes.Key, d.Outcomes.Kind))}))
-	default:
-		return false
+	case d.Peek != nil && (d.Peek.Sure || !l.q.HasListing()):
+		l.whenCounted(reply, func(Ends) { l.peek(d.Peek, 0, nil, reply) })
+	case d.Peek != nil:
+		l.peek(d.Peek, 0, nil, reply)
+	case d.Newest != nil:
+		reply(l.stampAnswer(Answer{Newest: new(l.q.IDs(l.w.Now()).Newest(*d.Newest))}))
+	case d.Where > 0:
+		l.handleWhere(d.Where, reply)
+	case d.Replace != nil:
+		l.pendingVersions = append(l.pendingVersions, pendingVersion{d.Replace, reply})
+	case d.Purge != nil:
+		l.handlePurge(d.Purge, reply)
+	case d.Plan != nil && d.Unassigned:
+		plan, from := l.q.UnassignedPlan(*d.Plan)
+		reply(l.stampAnswer(Answer{Plan: plan, PlanFrom: from}))
+	case d.Plan != nil: // it comes last, because other requests can carry it; see Do.forPrevious
+		reply(l.stampAnswer(Answer{Plan: l.q.PlanOf(*d.Plan)}))
 	}
-	return true
+}
+
+// handleRoom frees capacity for a publish that a limit has refused.
+func (l *leader) handleRoom(room Room, reply func(*Answer)) {
+	switch {
+	case l.q.HasUpperListing(): // after the listing, the request would evict jobs for a publisher that has given up
+		reply(l.stampAnswer(Answer{State: Wait}))
+	case l.cleaning: // the running cleanup is about to free capacity
+		l.afterCleanup = append(l.afterCleanup, func() { reply(l.stampAnswer(Answer{})) })
+	default:
+		l.capacityRequests = append(l.capacityRequests, &capacityRequest{Room: room, reply: reply})
+		l.freeCapacity()
+	}
+}
+
+// handleDelivered returns the jobs that an ended agent has not delivered, in as many records as that takes.
+func (l *leader) handleDelivered(d *Do, reply func(*Answer)) {
+	if l.q.ReturnUnarrived(l.w.Now(), d.Delivered) {
+		l.commit(func() { reply(l.stampAnswer(Answer{})) })
+	} else {
+		l.commit(l.unlessStopped(func() { l.handleDo(d, reply) }))
+	}
+	l.makeProgress()
+}
+
+func (l *leader) handleWake(which queue.Wake, reply func(*Answer)) {
+	woken := l.q.Wake(l.w.Now(), which)
+	l.proveLeadership() // a deposed leader must not answer before its successor
+	l.commit(func() { reply(l.stampAnswer(Answer{Woken: &woken})) })
+	l.makeProgress()
+}
+
+// handleWhere answers with the subject and the stored time of the message seq.
+func (l *leader) handleWhere(seq uint64, reply func(*Answer)) {
+	l.readOne(seq, func(m *queue.Message) {
+		var found journal.Newest
+		if m != nil && m.Replaces != nil {
+			found = m.Replaces.Newest
+			found.Seq, found.Line, found.Handle = m.Seq, m.Line, m.Delayed
+		} else if m != nil {
+			found = journal.Newest{Seq: m.Seq, Line: m.Line, Since: m.Stored}
+		}
+		reply(l.stampAnswer(Answer{Newest: &found}))
+	})
 }
 
 // readOne reads the message seq from the stream, and passes it to the callback. It passes nil if the stream does not

@@ -9,8 +9,7 @@ import (
 	"github.com/fairlead/fairlead/internal/core/spare"
 )
 
-// Peer is the description of itself that an agent sends to the leader in each heartbeat. Older agents send none, so the
-// zero value describes such an agent: it can become the leader, and supports no journal feature.
+// Peer is the description of itself that an agent sends to the leader in each heartbeat.
 type Peer struct {
 	Features []string `json:"features,omitempty"` // its abilities, which include the journal features
 	Watch    bool     `json:"watch,omitempty"`    // it never leads
@@ -34,15 +33,13 @@ type peer struct {
 	requestHeartbeat func() // asks for an early heartbeat; nil once it was used
 }
 
-// recordHeartbeat stores the data of an agent's latest heartbeat under the id of the agent's process. It reports
-// whether the leader did not know that process before.
-func (f *fleet) recordHeartbeat(incarnation string, p peer) (first bool) {
+// recordHeartbeat stores the data of an agent's latest heartbeat under the id of the agent's process.
+func (f *fleet) recordHeartbeat(incarnation string, p peer) {
 	if f.peers == nil {
 		f.peers = map[string]*peer{}
 	}
-	first = f.peers[incarnation] == nil
 	f.peers[incarnation] = &p
-	return first
+	f.ignoresTokens = f.ignoresTokens || !slices.Contains(p.Features, tokensAbility)
 }
 
 // resetLiveness treats every agent as if it had sent a heartbeat at the given time. Call it after the leader's process
@@ -65,50 +62,22 @@ func (f *fleet) expire(before time.Time) (incarnations []string) {
 	return incarnations
 }
 
-// countLacking returns the number of agents that could become the leader but do not support the given journal feature.
-func (f *fleet) countLacking(feature string) (n int) {
-	for _, p := range f.peers {
-		if !p.Watch && !slices.Contains(p.Features, feature) {
-			n++
-		}
-	}
-	return n
-}
-
-// anyLacks reports whether any agent lacks the given ability, even one that never leads.
-func (f *fleet) anyLacks(ability string) bool {
-	for incarnation := range f.peers {
-		if f.lacks(incarnation, ability) {
-			return true
-		}
-	}
-	return false
-}
-
-// lacks reports whether an agent's heartbeat has shown that the agent does not support the given journal feature. The
-// first argument is the id of the agent's process. The result is false for an unknown agent.
-func (f *fleet) lacks(incarnation, feature string) bool {
-	p := f.peers[incarnation]
-	return p != nil && !slices.Contains(p.Features, feature)
-}
-
 // peerExpiryHeartbeats is how long a member may be silent before the leader drops it from the fleet.
 const peerExpiryHeartbeats = 5
 
 // reviewFleet updates the leader's view of the other agents. It forgets those that have stopped sending heartbeats. It
 // then finds the lowest number of queues that any possible successor leads, which is used to balance leadership.
-// Finally, it rechecks which journal features all agents support.
 func (l *leader) reviewFleet(now time.Time) {
 	for _, incarnation := range l.fleet.expire(now.Add(-peerExpiryHeartbeats * l.m.o.Beat)) {
 		l.waiters.drop(incarnation) // if it returns, its next heartbeat tells it about work
 	}
-	l.fleet.fewestLeads = math.MaxInt32
+	l.fleet.fewestLeads, l.fleet.ignoresTokens = math.MaxInt32, false
 	for _, p := range l.fleet.peers {
+		l.fleet.ignoresTokens = l.fleet.ignoresTokens || !slices.Contains(p.Features, tokensAbility)
 		if p.Willing {
 			l.fleet.fewestLeads = min(l.fleet.fewestLeads, p.Leads)
 		}
 	}
-	l.negotiate(now)
 }
 
 // handleHeartbeat records that an agent is alive, and compares the jobs that it is running with the queue's state. The
@@ -120,9 +89,7 @@ func (l *leader) reviewFleet(now time.Time) {
 // ack_wait.
 func (l *leader) handleHeartbeat(r *Request, reply func(*Answer), requestHeartbeat func()) {
 	now, f := l.w.Now(), &l.fleet
-	if f.recordHeartbeat(r.Boot, peer{r.Peer, now, requestHeartbeat}) && !understandsAll(r.Peer) {
-		l.negotiate(now)
-	}
+	f.recordHeartbeat(r.Boot, peer{r.Peer, now, requestHeartbeat})
 	l.markAlive(now, r)
 	revoked := l.q.Beat(now, r.Beat)
 	if len(revoked) == 0 && l.tryHandOver(r, reply) {
@@ -134,8 +101,11 @@ func (l *leader) handleHeartbeat(r *Request, reply func(*Answer), requestHeartbe
 	}
 	a := Answer{Revoked: revoked, Work: l.q.HasWork(now), Pulse: f.pulse, Advice: l.q.Advise(now, r.Boot)}
 	a.Work = a.Work || r.Slots != nil && r.Slots.Standby && l.q.KeepsSlots()
-	a.announceAbilities(f)
+	a.Abilities, a.Modern = f.abilities(), true
 	a.Problems, a.Notice = l.problems(), l.warning()
+	if !isSupported(r.Peer.Features) {
+		a.Problems = append(a.Problems, memberTooOld)
+	}
 	a.Dormant = l.isDormant(now)
 	if len(revoked) > 0 {
 		l.proveLeadership()

@@ -1,7 +1,7 @@
 package leader
 
 import (
-	"cmp"
+	"slices"
 
 	"github.com/fairlead/fairlead/internal/core/queue"
 )
@@ -35,7 +35,10 @@ func (m *Member) tick() {
 //
 // The heartbeat also names the agent's oldest unanswered request for jobs. Jobs that were sent in answer to that
 // request or a later one might still be in transit, so the leader must not conclude that they are lost.
-func (m *Member) sendHeartbeat() {
+func (m *Member) sendHeartbeat() { m.sendHeartbeatThen(func(*Answer) {}) }
+
+// sendHeartbeatThen also passes the answer, or nil, to the callback.
+func (m *Member) sendHeartbeatThen(then func(*Answer)) {
 	b := &queue.Beat{Boot: m.o.Boot, Open: m.lastTakeNo + 1}
 	for no := range m.openTakes {
 		b.Open = min(b.Open, no)
@@ -49,8 +52,11 @@ func (m *Member) sendHeartbeat() {
 		b.Open = 0 // the list is incomplete, so no missing job may count as lost
 	}
 	self := Peer{Features: ownAbilities, Watch: m.o.Watch, Leads: m.o.Balance.Add(0)}
-	self.Willing = m.mayLead() && m.setUp && m.w.Now().Sub(m.election.gaveUpAt) > handOverCooldownHeartbeats*m.o.Beat
-	m.ask(Request{Beat: b, Agent: m.o.Agent, Peer: self}, m.handleHeartbeatAnswer, m.sendHeartbeat)
+	self.Willing = m.mayLead() && m.setUp && m.support != unsupported && m.w.Now().Sub(m.election.gaveUpAt) > handOverCooldownHeartbeats*m.o.Beat
+	m.ask(Request{Beat: b, Agent: m.o.Agent, Peer: self}, func(a *Answer) {
+		m.handleHeartbeatAnswer(a)
+		then(a)
+	}, m.sendHeartbeat)
 }
 
 // handleHeartbeatAnswer applies the leader's answer to a heartbeat. It updates the member's view of the queue's status,
@@ -62,6 +68,9 @@ func (m *Member) handleHeartbeatAnswer(a *Answer) {
 	}
 	m.reportAdvice(a.Advice)
 	m.reports.relayed, m.reports.notice = a.Problems, a.Notice
+	if m.learnSupport(a); m.support == unsupported {
+		m.reports.relayed = append(a.Problems, Problem{"leader_too_old", leaderTooOld(a.Leader).Error()})
+	}
 	m.idle.skipHeartbeat = a.Dormant
 	if a.Succeed {
 		m.campaignAsSuccessor()
@@ -69,11 +78,9 @@ func (m *Member) handleHeartbeatAnswer(a *Answer) {
 	if a.State == Wait {
 		return
 	}
-	m.reports.ignoresPlans = !a.Can(plansAbility)
 	if m.o.HonoursTokens != nil {
-		m.o.HonoursTokens(a.Can(tokensAbility))
+		m.o.HonoursTokens(slices.Contains(a.Abilities, tokensAbility))
 	}
-	m.reports.notice = cmp.Or(olderLeaderNotice(a, &m.o.Definition), a.Notice)
 	if a.Pulse != nil {
 		m.pulse = *a.Pulse
 	}

@@ -45,7 +45,6 @@ type leader struct {
 	scan     sourceScan
 	losses   lossDetector
 	fleet    fleet
-	features featureStates
 	failures failures
 	tracker  Tracker             // may be nil; see trackerOrNoop
 	progress map[uint64]Progress // of running jobs, by sequence
@@ -134,7 +133,6 @@ func (l *leader) resign(done func()) {
 	} else if l.phase == serving {
 		l.setPhase(resigning)
 		l.dismissTakes()
-		l.features.forgetNeeds()
 		l.log.Seal()
 		l.commit(func() { l.trackerOrNoop().Drain(func() { l.endTerm(resigned) }) })
 		l.w.After(l.m.o.Patience, func() { l.stop("NATS did not confirm this agent's last write to the queue's journal") })
@@ -187,7 +185,13 @@ func (l *leader) Handle(r *Request, reply func(*Answer), work func()) {
 	case r.Term > l.term && !l.m.isDisabled(ruleAskNewerLeader):
 		l.yield("a newer leader has been elected for the queue")
 	case l.phase != serving:
-		reply(l.stampAnswer(Answer{State: Wait, Problems: l.problems()}))
+		a := Answer{State: Wait, Problems: l.problems()}
+		if r.Beat != nil { // a new agent need not wait for the recovery to learn this leader's version
+			a.Abilities = l.fleet.abilities()
+		}
+		reply(l.stampAnswer(a))
+	case r.Take != nil && !l.fleet.mayTake(r):
+		reply(l.stampAnswer(Answer{State: Wait}))
 	case r.Take != nil:
 		l.handleTake(r, reply, work)
 	case r.Settle != nil:

@@ -35,13 +35,12 @@ func (l *leader) requestListing(polls int) {
 		l.w.After(cleanupPollInterval, l.unlessStopped(func() { l.requestListing(polls - 1) }))
 		return
 	}
-	lister, ok := l.w.(UpperLister)
 	filters := l.q.UpperFilters()
-	if !ok || len(filters) == 0 || l.q.HasUpperListing() {
+	if len(filters) == 0 || l.q.HasUpperListing() {
 		l.requestCompleteListing()
 		return
 	}
-	lister.ListUpper(filters, func(list *Listing, levels int) {
+	l.w.ListUpper(filters, func(list *Listing, levels int) {
 		switch {
 		case l.isStopped():
 		case levels == 0:

@@ -99,6 +99,7 @@ type Member struct {
 	greetedTerm   int64       // the last term whose leader was sent a first heartbeat
 	leaderID      string      // the agent id of the leader; "" if unknown
 	pulse         queue.Pulse // from the last answer to a heartbeat
+	support       support
 
 	lastStored        uint64          // the newest message that this agent has stored since its last take
 	lastTakeNo        uint64          // the number of the latest take or adoption
@@ -165,6 +166,10 @@ func NewMember(o Options) *Member {
 // closed member sends nothing, and does not call done.
 func (m *Member) ask(r Request, done func(*Answer), work func()) {
 	if m.closed {
+		return
+	}
+	if m.holdsBack(&r) {
+		m.askAfterHeartbeat(r, done, work)
 		return
 	}
 	r.Term, r.Boot = m.term, m.o.Boot
@@ -385,6 +390,7 @@ func (m *Member) sendDo(d Do, done func(*Answer, error)) {
 		done(nil, ErrNoAnswer)
 		return
 	}
+	d.forPrevious()
 	m.ask(Request{Do: &d}, func(a *Answer) {
 		switch {
 		case a == nil:

@@ -79,6 +79,7 @@ func TestTheNewsOfALeaderDoesNotDropItsAnswerToAnOperator(t *testing.T) {
 		w := &answeringWorld{now: time.Unix(1e9, 0), timers: map[time.Duration]func(){}}
 		m := NewMember(Options{World: w, Boot: "b", Watch: true})
 		m.learnTerm(1)
+		m.support = supported
 		var got []*Answer
 		m.Do(Do{Purge: &Purge{}}, func(a *Answer) { got = append(got, a) })
 		m.ask(Request{Beat: &queue.Beat{}}, func(*Answer) {}, nil)

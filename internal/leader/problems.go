@@ -137,10 +137,9 @@ func (l *leader) problems() []Problem {
 
 // reports holds the problems and warnings that a member passes on to its agent.
 type reports struct {
-	relayed      []Problem // from the leader's latest answer to a heartbeat
-	notice       string    // the warning in that answer
-	ignoresPlans bool      // the leader ignores assigned plans
-	reported     []Problem
+	relayed  []Problem // from the leader's latest answer to a heartbeat
+	notice   string    // the warning in that answer
+	reported []Problem
 }
 
 // reportProblems calls the Options.Problem callback for each current problem. For each problem that has ended, it calls

@@ -11,7 +11,7 @@ import (
 type Purge struct {
 	Key    *string `json:"key,omitempty"`    // only this tenant's jobs; nil means all
 	ID     string  `json:"id,omitempty"`     // only jobs that were published with this id; "" means all
-	Kind   string  `json:"kind,omitempty"`   // only jobs of this kind; see Do.PurgeKind
+	Kind   string  `json:"kind,omitempty"`   // only jobs of this kind
 	Cancel bool    `json:"cancel,omitempty"` // include running jobs, not just waiting ones
 	From   uint64  `json:"from"`             // the first sequence to look at
 	Until  uint64  `json:"until"`            // the last sequence to remove; 0 means the newest
@@ -51,7 +51,7 @@ func (l *leader) handlePurge(p *Purge, reply func(*Answer)) {
 		if l.isStopped() || err != nil {
 			return // the requester times out and retries
 		}
-		a := Answer{Until: p.Until, Granted: p.Kind != ""}
+		a := Answer{Until: p.Until}
 		for _, m := range messages {
 			if m.Seq > p.Until || p.Most > 0 && a.Removed+a.Running == p.Most {
 				complete = true

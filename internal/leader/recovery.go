@@ -195,7 +195,7 @@ func (l *leader) installQueue(q *queue.Queue) {
 	if cut := l.recovery.cut; cut != nil {
 		l.log.Add(*cut)
 	}
-	l.inheritFeatures(l.recovery.head)
+	l.log.SetFeatures(ownFeatures)
 	l.collectEffects() // the work that the previous leader left undone
 	l.listing = true   // buffer the notices until the stream is listed
 	list := func() {

@@ -87,8 +87,7 @@ type Position struct {
 	Leads       bool      // this agent is the leader
 	queue.Pulse           // from the leader's last answer to a heartbeat
 	Problems    []Problem // why the queue cannot be led or served
-	Notice      string    // a warning about a queue that still serves, such as a disabled feature; or ""
-	Planless    bool      // the leader is an older agent, which ignores assigned plans
+	Notice      string    // a warning about a queue that still serves, such as lost jobs; or ""
 }
 
 // Position returns the member's current view of the queue, without contacting the leader. After Close it returns the
@@ -96,7 +95,7 @@ type Position struct {
 func (s *Seat) Position() Position {
 	c := make(chan Position, 1)
 	tell := func(m *Member) {
-		c <- Position{m.Leader(), m.Leads(), m.pulse, m.reports.reported, m.reports.notice, m.reports.ignoresPlans}
+		c <- Position{m.Leader(), m.Leads(), m.pulse, m.reports.reported, m.reports.notice}
 	}
 	if !s.Post(tell) {
 		return Position{}

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/fairlead/fairlead/internal/core/journal"
 	"github.com/fairlead/fairlead/internal/core/queue"
 )
 
@@ -26,18 +25,13 @@ func (l *leader) handleSettle(r *Request, reply func(*Answer)) {
 	now := l.w.Now()
 	l.q.Heard(now, r.Boot)
 	v := &settleReply{l: l, list: r.Settle, statuses: make([]queue.Status, len(r.Settle)), reply: reply}
-	timed := !l.fleet.lacks(r.Boot, journal.FeatureIsolation)
-	settle := l.q.Settle
-	if _, observes := l.tracker.(Observer); l.tracker != nil && !observes {
-		settle = l.tracker.Settle
-	}
 	for i := range r.Settle {
 		s := &r.Settle[i]
-		s.Timed = timed && s.Boot == r.Boot
+		s.Timed = s.Boot == r.Boot
 		if s.Result == queue.Snooze && s.Progress == "" { // it may be a pause
 			s.Progress = l.reportedProgress(s.Seq)
 		}
-		status := settle(now, s)
+		status := l.q.Settle(now, s)
 		switch {
 		case status == queue.AlreadySettled && l.m.isDisabled(ruleAckOwner):
 			status = queue.OK

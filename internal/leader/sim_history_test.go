@@ -3,7 +3,6 @@ package leader
 import (
 	"slices"
 	"testing"
-	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/internal/core/history"
@@ -40,7 +39,7 @@ type simHistoryWaiter struct {
 }
 
 func (a *simAgent) track(term Term) Tracker {
-	t := &simTracker{noopTracker: noopTracker{term.Queue}, a: a, term: term}
+	t := &simTracker{a: a, term: term}
 	for _, ack := range term.LastAcks.Ops {
 		seq := ack.Seq
 		if term.Queue.State().Remains.Has(seq) {
@@ -159,26 +158,4 @@ func TestLeadersDieBetweenTheirTwoWritesInBothOrders(t *testing.T) {
 	if h := c.s.history; h.lostEntries == 0 || h.lostAcks == 0 {
 		t.Errorf("%d leaders died without their entries, and %d without their record", h.lostEntries, h.lostAcks)
 	}
-}
-
-func TestAcksOverlapOnlyWhileEverySuccessorRestoresThem(t *testing.T) {
-	s := newFixture(t, 1)
-	l, beat := s.agents[0].member.lead, s.w.beat
-	hear := func(p Peer) {
-		s.agents[0].run(func() { l.Handle(&Request{Boot: "z", Beat: &queue.Beat{}, Peer: p}, func(*Answer) {}, nil) })
-	}
-	l.features.restoresEnds, l.fleet.listeningSince = false, l.w.Now()
-	s.run(discoveryHeartbeats*beat - time.Millisecond)
-	expect.Equal(t, "before the fleet is heard", l.isRestorable(), false)
-	s.run(2 * beat)
-	expect.Equal(t, "afterwards", l.isRestorable(), true)
-
-	older := slices.DeleteFunc(slices.Clone(ownAbilities), func(name string) bool { return name == restoredEndsAbility })
-	hear(Peer{Features: older})
-	expect.Equal(t, "beside an older agent", l.isRestorable(), false)
-	expect.Equal(t, "the warning", l.warning(), "")
-	expect.Equal(t, "a record names it", slices.Contains(l.log.Features().Names, restoredEndsAbility), false)
-	hear(Peer{Features: older, Watch: true})
-	s.run(2 * beat)
-	expect.Equal(t, "beside one that never leads", l.isRestorable(), true)
 }

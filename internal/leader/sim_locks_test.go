@@ -1,8 +1,6 @@
 package leader
 
 import (
-	"slices"
-
 	"github.com/fairlead/fairlead/internal/core/journal"
 	"github.com/fairlead/fairlead/internal/core/queue"
 )
@@ -20,9 +18,6 @@ func (c *check) checkLock(op *journal.Op, r *journal.Record) {
 	f := c.bySeq[op.Seq]
 	if f.lock == "" || f.outs > 0 || c.s.w.losesJobs() {
 		return
-	}
-	if !r.Features.Required || !slices.Contains(r.Features.Names, journal.FeatureLocks) {
-		c.fail("lock not required", "message %d starts under %+v", f.id, r.Features)
 	}
 	holders := 0
 	for _, other := range c.all {

@@ -33,7 +33,7 @@ func (a *simAgent) runStep(h *simHeld) {
 		if !isRunning() {
 			return
 		}
-		a.member.Do(Do{Delivery: &DeliveryQuery{Seq: h.seq, Token: h.token, GiveWay: true}}.Optional(), func(answer *Answer) {
+		a.member.Do(Do{Delivery: &DeliveryQuery{Seq: h.seq, Token: h.token, GiveWay: true}}, func(answer *Answer) {
 			switch {
 			case !isRunning():
 			case answer == nil || answer.Delivery == nil:
@@ -52,7 +52,7 @@ func (a *simAgent) runStep(h *simHeld) {
 
 // chargeStep asks several times for the same step to be charged. The journal must have each charge that is granted.
 func (a *simAgent) chargeStep(h *simHeld, step string, times int) {
-	a.member.Do(Do{Steps: &StepRequest{Seq: h.seq, Token: h.token, Charge: &queue.StepCost{Step: step, Cost: 1}}}.Optional(), func(answer *Answer) {
+	a.member.Do(Do{Steps: &StepRequest{Seq: h.seq, Token: h.token, Charge: &queue.StepCost{Step: step, Cost: 1}}}, func(answer *Answer) {
 		if answer != nil && answer.Steps != nil && answer.Steps.Charged && !slices.Contains(h.of.charged, step) {
 			a.s.check.fail("free step", "step %s of message %d", step, h.of.id)
 		}
@@ -93,7 +93,7 @@ func (a *simAgent) sweepSteps() {
 		}
 	}
 	if len(seqs) > 0 {
-		a.member.Do(Do{Ended: seqs}.Optional(), func(answer *Answer) {
+		a.member.Do(Do{Ended: seqs}, func(answer *Answer) {
 			if answer == nil {
 				return
 			}

@@ -258,7 +258,7 @@ func (a *simAgent) List(done func(*Listing, error)) {
 	}, done)
 }
 
-// ListUpper implements UpperLister. The stream's length stands in for chance: it decides how many levels are quick to list.
+// ListUpper implements World. The stream's length stands in for chance: it decides how many levels are quick to list.
 func (a *simAgent) ListUpper(filters [][]string, done func(*Listing, int)) {
 	levels := len(a.s.srv.msgs) % (len(filters) + 1)
 	if levels == 0 {

@@ -40,7 +40,7 @@ func TestASlowReadKeepsTheOrder(t *testing.T) {
 		}
 		var got []uint64
 		for no := range uint64(4) {
-			l.Handle(&Request{Boot: "b", Take: &Take{No: no + 1, Max: 2}}, func(a *Answer) {
+			l.Handle(&Request{Boot: "b", Supported: true, Take: &Take{No: no + 1, Max: 2}}, func(a *Answer) {
 				for _, m := range a.Taken {
 					got = append(got, m.Seq)
 					if m.Attempt != 1 || m.Content == nil {

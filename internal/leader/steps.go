@@ -8,7 +8,7 @@ import (
 )
 
 // StepRequest is a request about the costs or the signals of one job. At most one of Charge, Stored, Signal and Room is set.
-// Without any of them, it asks only for StepAnswer.Wakes. Every request is safe to repeat.
+// Every request is safe to repeat.
 type StepRequest struct {
 	Seq    uint64           `json:"seq"`
 	Token  journal.Delivery `json:"token,omitzero"`   // with Charge
@@ -24,9 +24,9 @@ type StepRequest struct {
 type StepAnswer struct {
 	Status  queue.Status `json:"status,omitempty"` // to Charge: as in [DeliveryAnswer]
 	Charged bool         `json:"charged,omitempty"`
-	Ended   bool         `json:"ended,omitempty"` // to Signal: the job has ended; false from a leader up to 0.8.0
-	// Wakes is true if every agent that could lead would wake a job for a signal.
-	Wakes bool `json:"wakes,omitempty"`
+	Ended   bool         `json:"ended,omitempty"` // to Signal: the job has ended
+
+	previousStepAnswer
 }
 
 // handleSteps answers once the journal has confirmed that this agent still leads. A deposed leader would otherwise let a
@@ -46,8 +46,8 @@ func (l *leader) handleSteps(r *StepRequest, reply func(*Answer)) {
 		l.q.OfferRoom(now, *r.Room)
 		reply(l.stampAnswer(Answer{Steps: a}))
 		return
-	default: // signals came in the same release as paused kinds, so what the journal shows about those holds for both
-		a.Wakes = l.fleet.countLacking(signalsAbility) == 0 && (l.hasDiscoveredFleet(now) || l.features.of[pausedKindsFeature].understood)
+	default:
+		a.Wakes = true
 		reply(l.stampAnswer(Answer{Steps: a}))
 		return
 	}

@@ -51,13 +51,8 @@ func (p *streamGuard) Look(done func(Ends, error)) {
 // stream with that message. Otherwise a later read of the backlog could record a message that has not been verified.
 func (p *streamGuard) List(done func(*Listing, error)) { p.World.List(p.checkedListing(done)) }
 
-// ListUpper lists the upper priority levels if the World can, with the same checks as List.
+// ListUpper lists the upper priority levels, with the same checks as List.
 func (p *streamGuard) ListUpper(filters [][]string, done func(*Listing, int)) {
-	lister, ok := p.l.m.w.(UpperLister)
-	if !ok {
-		done(nil, 0)
-		return
-	}
 	var levels int
 	check := p.checkedListing(func(list *Listing, err error) {
 		if err != nil {
@@ -65,7 +60,7 @@ func (p *streamGuard) ListUpper(filters [][]string, done func(*Listing, int)) {
 		}
 		done(list, levels)
 	})
-	lister.ListUpper(filters, func(list *Listing, n int) {
+	p.World.ListUpper(filters, func(list *Listing, n int) {
 		if levels = n; n == 0 {
 			done(nil, 0)
 			return

@@ -70,7 +70,7 @@ func (m *Member) Take(t Take, done func(TakeResult)) {
 	m.lastTakeNo++
 	sent := m.w.Now()
 	t.No, t.After = m.lastTakeNo, m.lastStored
-	r := Request{Take: &t, Agent: m.o.Agent, TopUp: t.TopUp, Standby: t.Standby}
+	r := Request{Take: &t, Agent: m.o.Agent, Supported: true, TopUp: t.TopUp, Standby: t.Standby}
 	if t.Park && m.shouldPark(sent) {
 		r.Park = min(m.o.Beat, m.o.Definition.AckWait/4)
 	} else if m.lead == nil && m.idle.covers(t, sent, m.o.Beat) {
@@ -110,7 +110,7 @@ func (m *Member) handleTakeAnswer(t Take, sent time.Time, a *Answer) TakeResult 
 	jobs := m.held.Add(journal.Delivery{Boot: m.o.Boot, Take: t.No}, a.Taken)
 	m.reportAdvice(a.Advice)
 	return TakeResult{
-		Taken: a.Taken, Jobs: jobs, No: t.No, Asked: sent.Add(a.Parked), State: a.State, Tight: a.Tight, Parks: a.Modern && m.shouldPark(now),
+		Taken: a.Taken, Jobs: jobs, No: t.No, Asked: sent.Add(a.Parked), State: a.State, Tight: a.Tight, Parks: m.shouldPark(now),
 		Doubtful: a.Doubtful, Lasting: a.Lasting,
 	}
 }

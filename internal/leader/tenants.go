@@ -18,23 +18,20 @@ const (
 	overwriteTime = 100 * time.Millisecond
 )
 
-// Tenant is a request to the leader about one tenant. Send it with [Do.Optional]. If only Key is set, it asks for the
+// Tenant is a request to the leader about one tenant. If only Key is set, it asks for the
 // tenant's profile.
 type Tenant struct {
 	Key *string `json:"key,omitempty"` // with Unsnooze, nil means the whole queue
 	// Unsnooze ends the tenant's snooze.
 	Unsnooze bool `json:"unsnooze,omitempty"`
-	// Erasing names a tenant whose jobs are about to be cancelled for an erasure. Send it without Key. Older leaders
-	// ignore it.
+	// Erasing names a tenant whose jobs are about to be cancelled for an erasure. Send it without Key.
 	Erasing *string `json:"erasing,omitempty"`
 	// Erase makes the leader forget the tenant. Its value is the sequence up to which the tenant's jobs have been
 	// cancelled.
 	Erase *uint64 `json:"erase,omitempty"`
-	// TicksOf names a tenant, and asks how many ticks of its schedules are being published. Send it without Key. Older
-	// leaders ignore it.
+	// TicksOf names a tenant, and asks how many ticks of its schedules are being published. Send it without Key.
 	TicksOf *string `json:"ticks_of,omitempty"`
-	// Plan reports the plan that a schedule names. Send it without Key. Older leaders ignore it, because their ticks
-	// name the plan themselves.
+	// Plan reports the plan that a schedule names. Send it without Key.
 	Plan *SchedulePlan `json:"plan,omitempty"`
 }
 
@@ -49,12 +46,10 @@ type SchedulePlan struct {
 	Tick bool `json:"tick,omitempty"`
 }
 
-// TenantAnswer is the answer to a [Tenant] request. A leader that runs an older version does not send it.
+// TenantAnswer is the answer to a [Tenant] request.
 type TenantAnswer struct {
-	Profile *queue.Profile `json:"profile,omitempty"`
-	// Older is the number of members that could become the leader but do not support erasures.
-	Older     int  `json:"older,omitempty"`
-	Unsnoozed bool `json:"unsnoozed,omitempty"`
+	Profile   *queue.Profile `json:"profile,omitempty"`
+	Unsnoozed bool           `json:"unsnoozed,omitempty"`
 	// GoneIn is the longest time for which an erased tenant's messages and records can remain stored. It is 0 if the
 	// erasure failed because one of the tenant's jobs cannot be moved to the dead letters.
 	GoneIn time.Duration `json:"gone_in,omitempty"`
@@ -81,12 +76,9 @@ func (l *leader) handleTenant(t *Tenant, reply func(*Answer)) {
 	case t.Plan != nil:
 		l.q.NamePlan(l.w.Now(), t.Plan.Key, t.Plan.Plan, t.Plan.SetAt, l.notices.last.Seq)
 		answer(TenantAnswer{})
+	case t.Key == nil && t.Erasing == nil:
+		answer(TenantAnswer{})
 	case t.Key == nil:
-		older := l.fleet.countLacking(erasuresAbility)
-		if t.Erasing == nil || older > 0 {
-			answer(TenantAnswer{Older: older})
-			return
-		}
 		l.whenCounted(reply, func(Ends) {
 			l.q.BeginErasure(l.w.Now(), *t.Erasing)
 			answer(TenantAnswer{})

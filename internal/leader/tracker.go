@@ -12,7 +12,8 @@ import (
 )
 
 // Tracker follows individual jobs for a leader: it writes the job history, and answers queries about jobs. The leader
-// calls its methods on the goroutine of the [Member], and the Tracker must run its callbacks on that goroutine too.
+// calls its methods on the goroutine of the [Member], and the Tracker must run its callbacks on that goroutine too. It
+// learns of each job's result from a [queue.Transition].
 type Tracker interface {
 	// Stored tells the tracker that m was stored in the queue's stream.
 	Stored(m *queue.Message)
@@ -20,14 +21,16 @@ type Tracker interface {
 	Interrupted()
 	// Heard records that the id incarnation belongs to a run of the agent with the id agent.
 	Heard(now time.Time, incarnation, agent string)
-	// Settle passes s to [queue.Queue.Settle], and records its output. The leader does not call it on an [Observer].
-	Settle(now time.Time, s *queue.Settlement) queue.Status
 	// Secure wraps answer, the reply to settlements that were just decided, so that it waits until their outputs are
 	// stored. It may change the entries of statuses.
 	Secure(list []queue.Settlement, statuses []queue.Status, answer func()) func()
 	// Before is called before each journal record. It calls proceed, within half a second, when the leader may write
 	// the decisions made so far.
 	Before(proceed func())
+	// AfterStarts wraps deliver, the answer to a take that was just decided, so that it waits until the history has
+	// recorded the starts of its jobs. The history and the journal are thus written in parallel. The wait lasts half a
+	// second at most.
+	AfterStarts(deliver func()) func()
 	// DelayedEnded records the end of a delayed job in the history. It calls then once the entry is stored, or if the
 	// history cannot be written.
 	DelayedEnded(r delayed.Removal, then func())
@@ -44,19 +47,6 @@ type Tracker interface {
 	Drain(then func())
 	// Stop stops the tracker at the end of the term.
 	Stop()
-}
-
-// Observer is a [Tracker] that adds less latency to jobs. The agent's own tracker is one. Observer is a separate
-// interface so that existing implementations of Tracker keep working. It differs from a plain Tracker in two ways:
-//
-//   - It learns of each job result from a [queue.Transition]. So the leader passes results directly to the queue, and
-//     does not call Tracker.Settle.
-//   - Its Before method does not wait until job starts are in the history. The leader delays the delivery of those jobs
-//     instead, so the history and the journal can be written in parallel.
-type Observer interface {
-	// AfterStarts wraps deliver, the answer to a take that was just decided, so that it waits until the history has
-	// recorded the starts of its jobs. The wait lasts half a second at most.
-	AfterStarts(deliver func()) func()
 }
 
 // Term gives a [Tracker] access to the current leader, for one period of leadership. Use it only on the goroutine of
@@ -88,8 +78,7 @@ type LastAcks struct {
 
 // isRestorable implements [Term.Restorable]. In a full store, the messages of acked jobs are deleted without a record.
 func (l *leader) isRestorable() bool {
-	keepsMessages := l.log.Stored() >= l.lastCleanup && !l.log.StoreFull() || l.m.isDisabled(ruleEndsBeforeCleanup)
-	return l.features.restoresEnds && keepsMessages
+	return l.log.Stored() >= l.lastCleanup && !l.log.StoreFull() || l.m.isDisabled(ruleEndsBeforeCleanup)
 }
 
 // startTracker creates this leader's [Tracker], which writes the job history, if Options.Track is set. It must run
@@ -111,29 +100,30 @@ func (l *leader) startTracker() {
 // trackerOrNoop returns the term's tracker, or a noopTracker if there is none.
 func (l *leader) trackerOrNoop() Tracker {
 	if l.tracker == nil {
-		return noopTracker{l.q}
+		return noopTracker{}
 	}
 	return l.tracker
 }
 
-// warning returns the warnings about lost jobs, the history and disabled features as one text, or "". These problems do
+// warning returns the warnings about lost jobs, the history, memory and room as one text, or "". These problems do
 // not stop the queue, and every agent shows them in its status.
 func (l *leader) warning() string {
-	all := []string{l.lossWarning(), l.trackerOrNoop().Warning(), l.features.notice, l.memoryWarning(), l.q.StepRoomWarning(), l.ringWarning()}
+	all := []string{l.lossWarning(), l.trackerOrNoop().Warning(), l.memoryWarning(), l.q.StepRoomWarning(), l.ringWarning()}
 	return strings.Join(slices.DeleteFunc(all, func(one string) bool { return one == "" }), "; ")
 }
 
 // noopTracker is a [Tracker] that records nothing, and runs every callback at once.
-type noopTracker struct{ *queue.Queue }
+type noopTracker struct{}
 
-func (noopTracker) Stored(*queue.Message)            {}
-func (noopTracker) Heard(time.Time, string, string)  {}
-func (noopTracker) Before(proceed func())            { proceed() }
-func (noopTracker) Ask(_ []byte, reply func([]byte)) { reply(nil) }
-func (noopTracker) Warning() string                  { return "" }
-func (noopTracker) Interrupted()                     {}
-func (noopTracker) Drain(then func())                { then() }
-func (noopTracker) Stop()                            {}
+func (noopTracker) Stored(*queue.Message)             {}
+func (noopTracker) Heard(time.Time, string, string)   {}
+func (noopTracker) Before(proceed func())             { proceed() }
+func (noopTracker) Ask(_ []byte, reply func([]byte))  { reply(nil) }
+func (noopTracker) AfterStarts(deliver func()) func() { return deliver }
+func (noopTracker) Warning() string                   { return "" }
+func (noopTracker) Interrupted()                      {}
+func (noopTracker) Drain(then func())                 { then() }
+func (noopTracker) Stop()                             {}
 
 func (noopTracker) DelayedEnded(_ delayed.Removal, then func()) { then() }
 func (noopTracker) WhenSwept(_ string, then func())             { then() }
@@ -151,12 +141,4 @@ func (l *leader) handleIDStatuses(holders []queue.Holder, reply func(*Answer)) {
 		list[i].Unread = !list[i].Superseded && l.q.Waits(h.Seq) && !l.notices.wasAdmitted(h.Seq)
 	}
 	l.commit(func() { reply(l.stampAnswer(Answer{Standings: list})) })
-}
-
-// Optional returns a copy of the request that is safe to send to a leader with an older version. Such a leader would
-// stay silent if it does not know the request. The copy therefore also has an empty Plan query, which makes that leader
-// answer at once, without a result.
-func (d Do) Optional() Do {
-	d.Plan = new(string)
-	return d
 }

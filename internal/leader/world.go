@@ -89,6 +89,10 @@ type World interface {
 
 	// List fetches the number of messages on each subject of the queue's stream.
 	List(done func(*Listing, error))
+	// ListUpper spares urgent jobs the wait for the listing of a large stream. It takes the subject filters of each upper
+	// priority level. It lists as many of the first levels as it can list quickly, and passes their number to done. That is
+	// 0 after an error, or if the whole stream is quick to list.
+	ListUpper(filters [][]string, done func(list *Listing, levels int))
 	// Look fetches the bounds of the queue's stream. With ErrReplica, they are the bounds that a replica reported.
 	Look(done func(Ends, error))
 	// Since finds the first message that was stored after the time at. The mark's Seq is 0 if there is none.
@@ -150,13 +154,6 @@ type Listing struct {
 	Lines map[string]int // message counts by subject, without the queue's prefix
 }
 
-// UpperLister is an optional part of a [World]. With it, urgent jobs do not wait for the listing of a large stream.
-type UpperLister interface {
-	// ListUpper takes the subject filters of each upper priority level. It lists as many of the first levels as it can
-	// list quickly, and passes their number to done. That is 0 after an error, or if the whole stream is quick to list.
-	ListUpper(filters [][]string, done func(list *Listing, levels int))
-}
-
 // Request is an agent's request to the queue's leader. Exactly one of Take, Settle, Beat, Adopt, Do and Unpark is set.
 // Some fields of Request and [Answer] are excluded from JSON, so a [World] has to encode those fields separately.
 type Request struct {
@@ -175,7 +172,10 @@ type Request struct {
 	Park  time.Duration `json:"park,omitempty"`   // with a take: how long it may wait for a message
 	TopUp bool          `json:"top_up,omitempty"` // carries Take.TopUp
 
-	// Slots is set if the queue keeps spare slots. Older agents never set it.
+	// Supported is set in every take. It says that the agent is not too old to get jobs.
+	Supported bool `json:"supported,omitempty"`
+
+	// Slots is set if the queue keeps spare slots.
 	Slots   *spare.Report `json:"slots,omitempty"`
 	Standby bool          `json:"standby,omitempty"` // carries Take.Standby
 
@@ -209,10 +209,9 @@ type Adopt struct {
 	Seq   uint64           `json:"seq"`
 	Token journal.Delivery `json:"token"`
 	No    uint64           `json:"no"`
-	// Leave says that the sender holds the job, and is about to stop; see [queue.Queue.Leave]. An older leader ignores it.
+	// Leave says that the sender holds the job, and is about to stop; see [queue.Queue.Leave].
 	Leave bool `json:"leave,omitempty"`
-	// Inherit says that the sender has the job from the previous agent's note; see [queue.Queue.Inherit]. An older leader
-	// ignores it.
+	// Inherit says that the sender has the job from the previous agent's note; see [queue.Queue.Inherit].
 	Inherit bool `json:"inherit,omitempty"`
 	// Kind is the job's kind, or nil if the sender does not know it. It spares the leader a read.
 	Kind *string `json:"kind,omitempty"`
@@ -231,38 +230,25 @@ type Do struct {
 	Where   uint64  `json:"where,omitempty"`  // asks for the subject and stored time of this sequence
 	// Replace makes a stored job replace older jobs with its id. The answer comes once the journal has recorded that.
 	Replace *queue.Replacement `json:"replace,omitempty"`
-	// Delayed, together with Numbers, also asks for the counts of delayed jobs. Older leaders ignore it.
+	// Delayed, together with Numbers, also asks for the counts of delayed jobs.
 	Delayed bool `json:"delayed,omitempty"`
 	// Unassigned, together with Plan, asks the leader to ignore any plan that an operator has assigned. The sender
 	// knows of no assignment, and the leader's agent may not have seen its deletion yet.
 	Unassigned bool `json:"unassigned,omitempty"`
 	// Progress reports the progress of running jobs.
 	Progress []Progress `json:"progress,omitempty"`
-	// Jobs is a query for the [Tracker]. Standings asks for the status of jobs that hold ids. Send either with
-	// [Do.Optional].
+	// Jobs is a query for the [Tracker]. Standings asks for the status of jobs that hold ids.
 	Jobs      []byte         `json:"jobs,omitempty"`
 	Standings []queue.Holder `json:"standings,omitempty"`
 	Delays    *Delays        `json:"delays,omitempty"`
 	Tenant    *Tenant        `json:"tenant,omitempty"`
-	// Storage reports the tenants at their share of a stream. Send it with [Do.Optional].
+	// Storage reports the tenants at their share of a stream.
 	Storage []storage.Report `json:"storage,omitempty"`
-	// Locks asks whether jobs with locks may be published. Send it with [Do.Optional].
-	Locks bool `json:"locks,omitempty"`
-	// Delivery asks about a running job. Ended asks which of the listed jobs have ended. Send either with [Do.Optional].
+	// Delivery asks about a running job. Ended asks which of the listed jobs have ended.
 	Delivery *DeliveryQuery `json:"delivery,omitempty"`
 	Ended    []uint64       `json:"ended,omitempty"`
-	// ProveUnfinished makes the answer to Ended reliable for the other jobs too, which costs a journal record. A leader up to
-	// 0.8.0 ignores it.
+	// ProveUnfinished makes the answer to Ended reliable for the other jobs too, which costs a journal record.
 	ProveUnfinished bool `json:"prove_unfinished,omitempty"`
-
-	// Send the remaining requests with [Do.Optional] too.
-
-	// PauseKinds asks whether kinds may be paused.
-	PauseKinds bool `json:"pause_kinds,omitempty"`
-	// PauseSchedules asks whether schedules may be paused.
-	PauseSchedules bool `json:"pause_schedules,omitempty"`
-	// PurgeKind is a purge with a kind. In the field Purge, an older leader would ignore the kind and remove everything.
-	PurgeKind *Purge `json:"purge_kind,omitempty"`
 	// Delivered returns the jobs that an ended agent has not delivered.
 	Delivered *queue.Delivered `json:"delivered,omitempty"`
 	// Failed asks about the failed jobs that are not dead letters yet.
@@ -273,6 +259,8 @@ type Do struct {
 	Steps *StepRequest `json:"steps,omitempty"`
 	// Outcomes asks how jobs like a failed one have fared.
 	Outcomes *OutcomesQuery `json:"outcomes,omitempty"`
+
+	previousDo
 }
 
 // OutcomesQuery names the tenant and the kind of a job; see [queue.Queue.OutcomesOf].
@@ -316,20 +304,14 @@ type Answer struct {
 	Until    uint64          `json:"until,omitempty"`   // the last sequence that the purge covers
 	Next     uint64          `json:"next,omitempty"`    // where the purge continues; 0 if it is complete
 	Newest   *journal.Newest `json:"newest,omitempty"`
-	Replaced string          `json:"replaced,omitempty"` // from an older leader: a replaced delayed job that the publisher must remove
 
-	// Abilities is set in the answer to a heartbeat. Read it, and the three flags below, with [Answer.Can].
-	Abilities []string `json:"abilities,omitempty"`
-	// Modern is true if the leader negotiates features and parks takes. It is set in the answers to heartbeats, and to
-	// takes that leave the queue empty.
-	Modern    bool          `json:"modern,omitempty"`
-	Plans     bool          `json:"plans,omitempty"`      // to a heartbeat: the leader applies assigned plans
-	CostBurst bool          `json:"cost_burst,omitempty"` // to a heartbeat: the leader applies cost_burst
-	Problems  []Problem     `json:"problems,omitempty"`   // to a heartbeat, and with Wait
-	Notice    string        `json:"notice,omitempty"`     // to a heartbeat: see Position.Notice
-	Succeed   bool          `json:"succeed,omitempty"`    // to a heartbeat: the leader has resigned, and this member should campaign
-	Parked    time.Duration `json:"parked,omitempty"`     // to a take: how long it was parked
-	Dormant   bool          `json:"dormant,omitempty"`    // to a heartbeat: the queue has long been empty, so skip the next one
+	// Abilities is set in the answer to a heartbeat.
+	Abilities []string      `json:"abilities,omitempty"`
+	Problems  []Problem     `json:"problems,omitempty"` // to a heartbeat, and with Wait
+	Notice    string        `json:"notice,omitempty"`   // to a heartbeat: see Position.Notice
+	Succeed   bool          `json:"succeed,omitempty"`  // to a heartbeat: the leader has resigned, and this member should campaign
+	Parked    time.Duration `json:"parked,omitempty"`   // to a take: how long it was parked
+	Dormant   bool          `json:"dormant,omitempty"`  // to a heartbeat: the queue has long been empty, so skip the next one
 	// Doubtful is set in the answer to a take: the percentage of the queue's running jobs that may never end.
 	Doubtful int `json:"doubtful,omitempty"`
 	// Lasting is set like Doubtful; see [queue.Queue.LastingPercent].
@@ -339,16 +321,16 @@ type Answer struct {
 
 	Jobs      []byte            `json:"jobs,omitempty"`
 	Standings []queue.Standing  `json:"standings,omitempty"`
-	Ruling    *Ruling           `json:"ruling,omitempty"` // to Do.Delays; nil from an older leader
+	Ruling    *Ruling           `json:"ruling,omitempty"` // to Do.Delays
 	Tenant    *TenantAnswer     `json:"tenant,omitempty"`
-	Locks     bool              `json:"locks,omitempty"`    // to Do.Locks: every agent that could lead supports locks
-	Delivery  *DeliveryAnswer   `json:"delivery,omitempty"` // to Do.Delivery; nil from an older leader
+	Delivery  *DeliveryAnswer   `json:"delivery,omitempty"` // to Do.Delivery
 	Ended     []uint64          `json:"ended,omitempty"`    // to Do.Ended
 	GivenUp   []uint64          `json:"given_up,omitempty"` // to Do.Ended: those that have failed, and are not dead letters yet
 	Failed    *FailedAnswer     `json:"failed,omitempty"`   // to Do.Failed; nil from a leader of 1.3.0
-	Granted   bool              `json:"granted,omitempty"`  // to Do.PauseKinds, Do.PauseSchedules and Do.PurgeKind; false from an older leader
-	Woken     *queue.Woken      `json:"woken,omitempty"`    // to Do.Wake; nil from an older leader
-	Outcomes  *queue.Outcomes   `json:"outcomes,omitempty"` // to Do.Outcomes; nil from an older leader
-	Steps     *StepAnswer       `json:"steps,omitempty"`    // to Do.Steps; nil from an older leader
-	Attempt   *inflight.Attempt `json:"attempt,omitempty"`  // to an adoption; nil from an older leader
+	Woken     *queue.Woken      `json:"woken,omitempty"`    // to Do.Wake
+	Outcomes  *queue.Outcomes   `json:"outcomes,omitempty"` // to Do.Outcomes
+	Steps     *StepAnswer       `json:"steps,omitempty"`    // to Do.Steps
+	Attempt   *inflight.Attempt `json:"attempt,omitempty"`  // to an adoption
+
+	previousAnswer
 }

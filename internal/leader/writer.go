@@ -141,7 +141,6 @@ func (l *leader) flush() {
 		l.log.RequireVerify()
 	}
 	l.collectEffects()
-	l.requireFeatures(now)
 	l.log.SetLimit(l.q.JournalBytes())
 	l.log.Flush(now)
 	l.runLogEffects()

@@ -18,8 +18,6 @@ import (
 const (
 	MinLease = 10 * time.Millisecond
 	MaxLease = 24 * time.Hour
-	// Deprecated: MaxDelay is the limit of agents up to 0.8.0. A delay can now be up to ten years.
-	MaxDelay = parse.OlderHorizon
 	// MaxReason is how many bytes of a settlement's reason are kept. A longer reason is truncated at a character
 	// boundary.
 	MaxReason = 4096

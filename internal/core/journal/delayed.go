@@ -5,8 +5,6 @@ import (
 	"maps"
 	"strings"
 	"time"
-
-	"github.com/fairlead/fairlead/agent/api"
 )
 
 // Superfluous is the reason for finishing a message that never counted as a job. Such a message is a second copy of a
@@ -18,8 +16,6 @@ const Superfluous = "superfluous"
 // Most delayed jobs have no entry until they are due. Older versions of Fairlead skip these entries, and decide from
 // the stream of delayed jobs alone.
 type Delayed struct {
-	api.Attributes
-
 	Line      string  `json:"line"`
 	ID        string  `json:"id,omitempty"`   // the id that its publisher set
 	Kind      string  `json:"kind,omitempty"` // Kind, Lock and LockLimit are set once the job has ended

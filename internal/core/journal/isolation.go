@@ -221,15 +221,6 @@ func (s *State) applyIsolation(op *Op) {
 	}
 }
 
-// WithoutIsolation strips the operations and fields of [FeatureIsolation] from ops, in place, and returns the shortened
-// slice.
-func WithoutIsolation(ops []Op) []Op {
-	for i := range ops {
-		ops[i].Terms, ops[i].Past = Terms{}, Past{}
-	}
-	return slices.DeleteFunc(ops, func(op Op) bool { return op.Kind == Use || op.Kind == Revoke || op.Kind == Release })
-}
-
 // Upper bounds, in bytes, on the encoded size of Terms or Past, of an Account, and of a Starts.
 const (
 	termsBytes   = 165

@@ -9,8 +9,6 @@ import (
 	"strings"
 	"time"
 	"unique"
-
-	"github.com/fairlead/fairlead/agent/api"
 )
 
 // Running describes a job that was handed out to an agent, and whose result has not been reported yet.
@@ -74,7 +72,6 @@ type Named struct {
 // Newest describes the latest job that was published under one id with the replace option. Such jobs are called
 // versions of the id, and each new version replaces the one that is still waiting.
 type Newest struct {
-	api.Attributes
 
 	// Kind, Lock and LockLimit are set for a delayed version, for the history.
 	Kind      string `json:"kind,omitempty"`

@@ -17,7 +17,6 @@ import (
 func (q *Queue) Admit(now time.Time, m *Message) {
 	q.advance(now)
 	q.Saw(m.Mark())
-	q.locks.noteMessage(m)
 	if !q.admit(m) {
 		return
 	}

@@ -16,7 +16,6 @@ import (
 // Check [Queue.HasListing] afterwards, because resuming a kind can reset the backlog.
 func (q *Queue) Control(set api.QueueControls) {
 	q.pauseKinds(set.PausedKinds)
-	q.hasPausedSchedules = len(set.PausedSchedules) > 0
 	before, weightsBefore := q.pauses, q.weights
 	q.paused, q.pauses, q.weights = set.Paused != nil, map[string]bool{}, map[string]fairshare.Weight{}
 	for _, one := range set.Weights {
@@ -35,9 +34,6 @@ func (q *Queue) Control(set api.QueueControls) {
 		}
 	}
 }
-
-// HasPausedSchedules reports whether an operator has paused any of the queue's schedules.
-func (q *Queue) HasPausedSchedules() bool { return q.hasPausedSchedules }
 
 // isKeyPaused reports whether an operator has paused the tenant. A pause counts only while the definition tracks
 // tenants separately.

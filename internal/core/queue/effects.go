@@ -34,9 +34,6 @@ func (q *Queue) Effects() Effects {
 	if cap(e.Ops) > reusedOps {
 		q.effects.Ops = make([]journal.Op, 0, reusedOps)
 	}
-	if q.omitIsolation {
-		e.Ops = journal.WithoutIsolation(e.Ops)
-	}
 	e.Removals, e.Resume = q.delayed.Removals(), e.Resume || q.backlog.HasMoreWork()
 	return e
 }

@@ -10,7 +10,6 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/config"
 	"github.com/fairlead/fairlead/internal/core/jobs"
-	"github.com/fairlead/fairlead/internal/core/journal"
 	"github.com/fairlead/fairlead/internal/testkit/longtest"
 	"github.com/fairlead/fairlead/internal/testkit/testloop"
 )
@@ -180,7 +179,7 @@ func TestASnoozedTenantLosesNoAttemptAndDelaysNobody(t *testing.T) {
 		f.publish("p0.a", "p1.a", "p1.b")
 		f.messages[1].Expires = f.now.Add(time.Second)
 		f.ack(f.expect(1, api.HeldBySnooze))
-		if h := f.q.HeldBackFor(f.now, 3, "p1.a"); h == nil || !h.Until.Equal(start.Add(time.Minute)) || !f.q.NeedsIsolation(f.now) {
+		if h := f.q.HeldBackFor(f.now, 3, "p1.a"); h == nil || !h.Until.Equal(start.Add(time.Minute)) {
 			t.Errorf("job 3 is held by %+v", h)
 		}
 		f.now = f.now.Add(time.Minute)
@@ -280,22 +279,6 @@ func TestALongJobIdlesItsWorkerOnlyOnce(t *testing.T) {
 	}
 	if f.run(20 * time.Second); f.acked["bystander"] != 1 {
 		t.Errorf("after it: %v", f.acked)
-	}
-}
-
-func TestNothingNewIsJournalledForAnOlderFleet(t *testing.T) {
-	s := newStream(t, config.Queue{Timeout: time.Minute})
-	s.q.JournalIsolation(false)
-	s.publishCosting(2, "p0.a", 7)
-	got := s.next(2)
-	s.settleWith(got[0], Settlement{Result: Snooze, Delay: time.Minute, WholeKey: true})
-	s.q.Cancel(got[1].Message)
-	s.settleWith(got[1], Settlement{Result: Ack})
-	ops := takeAndReset(&s.effects().Ops)
-	for _, op := range ops {
-		if len(ops) != 4 || op.Kind > journal.Back || op.Terms != (journal.Terms{}) || op.Past != (journal.Past{}) {
-			t.Errorf("one of %d operations is %+v", len(ops), op)
-		}
 	}
 }
 
@@ -422,22 +405,6 @@ func TestARepeatedDelayIsConfirmedAfterItHasEnded(t *testing.T) {
 			if s.settleWith(next, Settlement{Result: Ack}); len(s.q.previousAttempts) > 0 {
 				t.Errorf("%s is remembered after its job has ended", name)
 			}
-		}
-	}
-}
-
-func TestEachLimitThatAnOldLeaderIgnoresNeedsIsolation(t *testing.T) {
-	costRate := config.CostRate{Cost: 1, Per: time.Second}
-	for name, def := range map[string]config.Queue{
-		"none":            {Plans: map[string]config.Plan{"free": {InFlight: 1}}},
-		"a timeout":       {Timeout: time.Second},
-		"a budget":        {Limits: config.Limits{CostRate: costRate}},
-		"a burst":         {Limits: config.Limits{Burst: 1}},
-		"headroom":        {Limits: config.Limits{Headroom: 1}},
-		"a plan's budget": {Plans: map[string]config.Plan{"free": {CostRate: costRate}}},
-	} {
-		if got := newStream(t, def).q.NeedsIsolation(start); got != (name != "none") {
-			t.Errorf("%s: got %t", name, got)
 		}
 	}
 }

@@ -35,7 +35,7 @@ func TestAPausedKindIsReadOnceAndIsNotRunnable(t *testing.T) {
 	if len(n.Held) != 1 || n.Held[0].Kind != "mail" || n.Held[0].Because != HeldByPause || n.Held[0].Waiting != 20_000 || n.Levels[0].Runnable != 0 {
 		t.Errorf("held: %+v, levels: %+v", n.Held, n.Levels)
 	}
-	if s.q.Tight() || s.q.Locks().InUse() {
+	if s.q.Tight() || len(s.q.state.Locks)+s.q.locks.table.Contending() > 0 {
 		t.Error("the pause counts as a lock")
 	}
 	s.ofKind(1, "p0.a", "sms")

@@ -12,7 +12,6 @@ import (
 	"github.com/fairlead/fairlead/internal/core/jobs"
 	"github.com/fairlead/fairlead/internal/core/journal"
 	"github.com/fairlead/fairlead/internal/core/locks"
-	"github.com/fairlead/fairlead/internal/core/ordered"
 )
 
 const (
@@ -44,10 +43,8 @@ type LockGate struct {
 	pausedKinds map[string]locks.Stop // see kinds.go
 	lastStop    locks.Stop            // the number of the kind that was paused last
 
-	newest    uint64       // the newest message that may need a lock; 0 if there is none
-	unstarted ordered.Seqs // jobs that were postponed before their first start
-	scanned   int          // blocked jobs found since the last time no scan was active, weighted by size
-	scanning  list.List    // the shares that have given up their turn while they scan
+	scanned  int       // blocked jobs found since the last time no scan was active, weighted by size
+	scanning list.List // the shares that have given up their turn while they scan
 }
 
 // Locks returns the gate that enforces the locks of the queue's jobs.
@@ -92,7 +89,7 @@ func (q *Queue) resumeScan() bool {
 // reset switches to the new backlog b. It forgets all blocked jobs, and reloads the lock holders from the journal's
 // state.
 func (g *LockGate) reset(b *backlog.Backlog) {
-	g.backlog, g.table, g.unstarted, g.scanned = b, locks.New(g.def.Levels, g.def.StarvationGuard, g.isHeldByHeadroom), ordered.Seqs{}, 0
+	g.backlog, g.table, g.scanned = b, locks.New(g.def.Levels, g.def.StarvationGuard, g.isHeldByHeadroom), 0
 	g.scanning.Init()
 	for _, seq := range slices.Sorted(maps.Keys(g.state.Locks)) {
 		g.table.Hold(seq, g.state.Locks[seq])
@@ -106,48 +103,10 @@ func (g *LockGate) isHeldByHeadroom(level int) bool {
 	return level > 0 && limits.Headroom > 0 && g.jobs.InFlight()-g.jobs.Level(0).InFlight() >= limits.InFlight-limits.Headroom
 }
 
-// Expect tells the gate that messages up to and including seq might need locks.
-func (g *LockGate) Expect(seq uint64) { g.newest = max(g.newest, seq) }
-
-// noteMessage records that locks are in use, if the given message names a lock. It is called for messages that the
-// leader has read or was notified of.
-func (g *LockGate) noteMessage(m *Message) {
-	if m.Lock != "" {
-		g.Expect(m.Seq)
-	}
-}
-
-// InUse reports whether any unfinished job might hold or need a lock.
-func (g *LockGate) InUse() bool {
-	if len(g.state.Locks)+g.table.Contending() > 0 || g.mayBePostponed() {
-		return true
-	}
-	mayWait := func(c *backlog.Class) bool { return g.backlog.Begin(c) <= g.newest }
-	return g.newest > 0 && (!g.backlog.Listed() || g.backlog.Known() < g.newest || slices.ContainsFunc(g.backlog.Classes(), mayWait))
-}
-
-// mayBePostponed reports whether a job might have left the backlog without yet taking the lock that it needs. That
-// happens when a job is postponed before its first start, because of a delay or for crash isolation.
-func (g *LockGate) mayBePostponed() bool {
-	return g.newest > 0 && (g.jobs.Loading() || g.unstarted.Len() > 0 && g.unstarted.Next(0) <= g.newest)
-}
-
 // awaitsFirstStart reports whether the postponed job seq has never run, and holds no lock.
 func (g *LockGate) awaitsFirstStart(seq uint64) bool {
 	b := g.state.Back[seq]
 	return b.Attempt == 0 && b.From.Boot == "" && g.state.Locks[seq] == ""
-}
-
-// trackUnstarted adds job seq to the set of postponed jobs that have never run, or removes it, according to its new
-// state. Call it after a job has changed or was loaded into the job table.
-func (g *LockGate) trackUnstarted(seq uint64, state jobs.State) {
-	switch unstarted := (state == jobs.Ready || state == jobs.BackingOff) && g.awaitsFirstStart(seq); {
-	case unstarted == g.unstarted.Has(seq):
-	case unstarted:
-		g.unstarted.Add(seq)
-	default:
-		g.unstarted.Remove(seq)
-	}
 }
 
 // neededLock returns the name of the lock that m must take before it starts, or "" if it needs none or already holds
@@ -224,7 +183,6 @@ func (g *LockGate) setAside(s *share, m *Message) {
 // a lock. The "before" argument is the job before the operation, and heldBefore is the lock that it held then. The
 // state argument is the job's new state.
 func (g *LockGate) syncJob(seq uint64, before *jobs.Job, heldBefore string, state jobs.State) {
-	g.trackUnstarted(seq, state)
 	switch holds := g.state.Locks[seq]; {
 	case holds == heldBefore && state == jobs.Ready: // a job keeps its place in the wait list when only its isolation changes
 	case holds == heldBefore:

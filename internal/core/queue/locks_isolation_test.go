@@ -85,40 +85,6 @@ func TestANewLeaderKeepsAnIsolatedJobsOrderWithinALock(t *testing.T) {
 	}
 }
 
-// Otherwise an agent that ignores locks could lead the queue.
-func TestLocksStayInUseWhileAJobIsPutOffBeforeItsFirstStart(t *testing.T) {
-	delayed := newStream(t, fair(1))
-	m := delayed.store("p0.a")
-	m.Lock, m.Delay = "x", time.Second
-	delayed.list()
-	delayed.wantStarts(delayed.next(1))
-	for name, s := range map[string]*stream{"isolated": withAnIsolatedJob(t, true), "delayed": delayed} {
-		s.restart()
-		s.q.Locks().Expect(s.last)
-		s.wantStarts(s.nextAtABusyWorker(9))
-		if !s.q.Locks().InUse() {
-			t.Errorf("locks are not in use while the %s job waits", name)
-		}
-		s.now = s.now.Add(time.Second)
-		s.ack(s.wantStarts(s.next(1), 1))
-		if s.q.Locks().InUse() {
-			t.Errorf("locks are in use after the %s job has ended", name)
-		}
-	}
-}
-
-// Otherwise a long backoff would hold up a rollback.
-func TestARetryWithoutALockDoesNotKeepLocksInUse(t *testing.T) {
-	s := newStream(t, fair(1))
-	s.publish("p0.a")
-	s.settle(s.next(1)[0], Nack, time.Hour)
-	s.locked(1, "p0.a", "x", 1)
-	s.ack(s.wantStarts(s.next(9), 2))
-	if s.q.Locks().InUse() {
-		t.Error("locks are in use after the only job with a lock has ended")
-	}
-}
-
 func TestAJobThatWaitsToRunAloneKeepsItsTurnForALock(t *testing.T) {
 	s := withAnIsolatedJob(t, true)
 	s.locked(1, "p1.b", "x", 1)

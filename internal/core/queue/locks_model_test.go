@@ -278,8 +278,8 @@ func checkLocks(t *testing.T, crashes, kinds bool) {
 				o.end(seq, Ack, 0)
 			}
 		}
-		if left := o.count(func(m *Message) bool { return !o.q.state.Finished.Has(m.Seq) }); left > 0 || o.q.Locks().InUse() {
-			t.Fatalf("%d jobs are left; locks are in use: %t", left, o.q.Locks().InUse())
+		if left := o.count(func(m *Message) bool { return !o.q.state.Finished.Has(m.Seq) }); left > 0 || len(o.q.state.Locks)+o.q.locks.table.Contending() > 0 {
+			t.Fatalf("%d jobs are left; locks are in use: %t", left, len(o.q.state.Locks)+o.q.locks.table.Contending() > 0)
 		}
 		if q := o.q; q.backlog.Waiting() != 0 || q.rereads.size != 0 || q.keyed && len(q.shares) > 0 {
 			t.Fatalf("%d jobs count as waiting, %d bytes and %d shares are left", q.backlog.Waiting(), q.rereads.size, len(q.shares))

@@ -157,8 +157,8 @@ func TestABlockedJobThatTheStreamHasLostIsForgotten(t *testing.T) {
 	}
 	s.messages = nil // an operator has purged the stream
 	s.q.Begin(s.now, NewListing(6, 5, nil))
-	if s.next(1); s.q.Locks().InUse() || s.q.Size() != 0 {
-		t.Errorf("locks are in use: %t; %d jobs are counted", s.q.Locks().InUse(), s.q.Size())
+	if s.next(1); len(s.q.state.Locks)+s.q.locks.table.Contending() > 0 || s.q.Size() != 0 {
+		t.Errorf("locks are in use: %t; %d jobs are counted", len(s.q.state.Locks)+s.q.locks.table.Contending() > 0, s.q.Size())
 	}
 }
 
@@ -222,18 +222,6 @@ func TestManyLocksAreFreedOneByOne(t *testing.T) {
 	}
 }
 
-func TestLocksAreInUseUntilTheLastJobWithOneHasEnded(t *testing.T) {
-	s := newStream(t, fair(1))
-	s.q.Locks().Expect(2)
-	expect.Equal(t, "before the jobs are known", s.q.Locks().InUse(), true)
-	s.locked(2, "p0.a", "x", 1)
-	expect.Equal(t, "while they wait", s.q.Locks().InUse(), true)
-	s.drain()
-	expect.Equal(t, "after their end", s.q.Locks().InUse(), false)
-	s.q.Forget()
-	expect.Equal(t, "without a listing", s.q.Locks().InUse(), true)
-}
-
 func TestUrgentJobsDoNotUseUpTheSlotsForWhichALockWaits(t *testing.T) {
 	def := fair(2)
 	def.Limits.InFlight, def.Limits.Headroom = 3, 1
@@ -246,16 +234,6 @@ func TestUrgentJobsDoNotUseUpTheSlotsForWhichALockWaits(t *testing.T) {
 	s.next(2)
 	expect.Equal(t, "beside the level's own jobs", s.q.locks.isHeldByHeadroom(1), true)
 	expect.Equal(t, "the highest level", s.q.locks.isHeldByHeadroom(0), false)
-}
-
-func TestOneJobKeepsLocksInUseWhetherItWaitsOrIsBlocked(t *testing.T) {
-	s := newStream(t, fair(1))
-	s.announce(s.locked(1, "p0.a", "x", 1))
-	expect.Equal(t, "while it waits", s.q.Locks().InUse(), true)
-	s.inherit(1, "p0.b", journal.Past{}).Lock = "x"
-	s.wantStarts(s.next(2), 1)
-	s.q.locks.newest = 0
-	expect.Equal(t, "with a holder and a blocked job", s.q.Locks().InUse(), true)
 }
 
 func TestAJobThatIsOfferedALockWaitsForOlderJobsToBeRead(t *testing.T) {

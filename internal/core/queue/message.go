@@ -4,7 +4,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/config"
 	"github.com/fairlead/fairlead/fairshare"
 	"github.com/fairlead/fairlead/internal/base/names"
@@ -14,8 +13,6 @@ import (
 
 // Message is a message that the queue has read from its stream.
 type Message struct {
-	api.Attributes
-
 	Seq       uint64
 	Stored    time.Time
 	Line      string           // the subject, without the queue's prefix
@@ -48,9 +45,6 @@ type Message struct {
 
 // Mark returns the message's sequence and stored time, which together identify it.
 func (m *Message) Mark() journal.Mark { return journal.Mark{Seq: m.Seq, At: m.Stored} }
-
-// HasAttributes returns false, because [api.Attributes] has no fields.
-func (*Message) HasAttributes() bool { return false }
 
 // expiry returns when the message expires, in the form that the journal stores (see [journal.Op.At]). That is normally
 // the time of expiry. If the expiry comes from the queue's TTL, it is instead the time at which the message was stored,

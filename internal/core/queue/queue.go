@@ -33,9 +33,8 @@ type Queue struct {
 	locks     LockGate
 	deadlines jobs.Deadlines[*Message] // expiry timers of fresh jobs, without their payloads
 
-	observer      func(Transition)
-	settling      *Settlement // the argument of the call of Settle that is running, for the observer
-	omitIsolation bool        // see JournalIsolation
+	observer func(Transition)
+	settling *Settlement // the argument of the call of Settle that is running, for the observer
 
 	keyed      bool // the queue tracks tenants separately; see needsKeys
 	serial     bool // a job that is running or backing off holds up the rest of its share
@@ -73,8 +72,6 @@ type Queue struct {
 	paused    bool                        // an operator has paused the whole queue
 	pauses    map[string]bool             // tenants that an operator has paused
 	weights   map[string]fairshare.Weight // tenant weights that operators have set
-	// hasPausedSchedules affects no job. The leader needs it to require a journal feature.
-	hasPausedSchedules bool
 
 	assigned func(key string) string // see NewAssigned
 }
@@ -177,22 +174,6 @@ func (q *Queue) Sources() *sources.Table { return q.sources }
 
 // State returns the journal's state of the queue's messages. The caller must not change it.
 func (q *Queue) State() *journal.State { return q.state }
-
-// JournalIsolation tells the queue whether all agents understand [journal.FeatureIsolation]. A new queue assumes that
-// they do. If some agent does not, the queue still enforces all rules of that feature, but leaves the feature's
-// operations out of the journal. The next leader might then not know about those decisions.
-func (q *Queue) JournalIsolation(understood bool) { q.omitIsolation = !understood }
-
-// NeedsIsolation reports whether the queue uses a timeout, cost budget, burst, headroom or snooze, which a leader
-// without [journal.FeatureIsolation] would fail to enforce.
-func (q *Queue) NeedsIsolation(now time.Time) bool {
-	limits := &q.def.Limits
-	needs := q.def.Timeout > 0 || limits.CostRate.Cost > 0 || limits.Burst > 0 || limits.Headroom > 0
-	for _, plan := range q.def.Plans { // order does not matter: any plan decides
-		needs = needs || plan.CostRate.Cost > 0
-	}
-	return needs || max(q.accounts.snoozedUntil, q.state.Ledger.Queue.Snoozed) > q.instant(now)
-}
 
 // Waits reports whether the stored message seq is still in the backlog: it is not finished, running, postponed, waiting
 // for a retry, or about to become a dead letter.

@@ -164,7 +164,6 @@ func (h host) Moved(subject string, from, to jobs.State) {
 // from an earlier leader or queue definition, Loaded adds it to the fair-share accounting, the usage meters and its
 // tenant's in-flight limit.
 func (h host) Loaded(j *jobs.Job) {
-	h.locks.trackUnstarted(j.Seq, j.State)
 	if !j.State.HasSlot() {
 		h.roomWaits.track(j.Seq, h.state.Back[j.Seq].Past.Room)
 		return

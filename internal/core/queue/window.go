@@ -88,7 +88,6 @@ func (q *Queue) Got(r Read, messages []*Message, complete bool) {
 		m := messages[i]
 		q.learnPlan(m.Line, m.Mark(), m.Plan)
 		q.watchExpiry(m)
-		q.locks.noteMessage(m)
 		items[i] = backlog.Item{Seq: m.Seq, Subject: m.Line, Size: m.Size, Value: m}
 	}
 	if r.ahead == nil {

@@ -30,11 +30,7 @@ func readPEM(path string) ([]byte, error) {
 	return text, fileError(path, err)
 }
 
-// variableOf returns NAME if a setting has the form env:NAME. It returns false if a file is literally named "env:NAME",
-// because earlier versions of Fairlead read that file and such a setup must keep working.
+// variableOf returns NAME if a setting has the form env:NAME.
 func variableOf(setting string) (name string, ok bool) {
-	if exists(setting) {
-		return "", false
-	}
 	return strings.CutPrefix(setting, variablePrefix)
 }

@@ -30,8 +30,6 @@ func CopyID(handle string) string { return copyIDPrefix + handle }
 var (
 	// errEarly means that a job is due by the server's clock, but not yet by this agent's.
 	errEarly = errors.New("a delayed job is not due yet")
-	// errOldLeader means that an agent of an older version now leads the queue. That agent moves the jobs itself.
-	errOldLeader = wire.Explain(wire.ErrUnavailable, "the queue's leader runs an older version of Fairlead")
 	// errOutdated means that the due jobs must be read again, usually because the leader has changed since the read.
 	errOutdated = wire.Explain(wire.ErrUnavailable, "the queue's leader refused an outdated list of due jobs")
 	// errExpiredPermit means that the mover has stalled after it asked the leader. The job may have been cancelled since.
@@ -129,9 +127,6 @@ func (m *mover) ruling(ctx context.Context, request leader.Delays) (*leader.Ruli
 	decision, err := m.Ask(ctx, m.queue, request)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", wire.ErrUnavailable, err)
-	}
-	if decision == nil {
-		return nil, errOldLeader
 	}
 	return decision, nil
 }

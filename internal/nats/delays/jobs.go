@@ -86,13 +86,9 @@ func (d *Delays) Remove(ctx context.Context, q config.Queue, r delayed.Removal) 
 	return nil
 }
 
-// ReplacementOf parses the header by which a job asks to replace earlier jobs with its id. It returns nil if the header
-// is missing or invalid. Any publisher can write that header, so the leader checks it against the job's own tenant and
-// id.
-func ReplacementOf(h nats.Header) *queue.Replacement { return ParseReplacement(h.Get(headers.Replace)) }
-
 // ParseReplacement parses the value of the [headers.Replace] header, by which a job asks to replace earlier jobs with
-// its id. It returns nil if text is empty or invalid.
+// its id. It returns nil if text is empty or invalid. Any publisher can write that header, so the leader checks it
+// against the job's own tenant and id.
 func ParseReplacement(text string) *queue.Replacement {
 	if text == "" {
 		return nil

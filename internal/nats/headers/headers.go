@@ -8,7 +8,6 @@ import (
 
 	"github.com/nats-io/nats.go"
 
-	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/fairshare"
 	"github.com/fairlead/fairlead/internal/base/parse"
 	"github.com/fairlead/fairlead/internal/base/payload"
@@ -46,8 +45,6 @@ const (
 
 // Fields holds the parsed headers of a stored job.
 type Fields struct {
-	api.Attributes
-
 	Weight      fairshare.Weight // 0 if the header is missing or invalid
 	Unusable    bool             // the weight header is present but invalid
 	ID          string

@@ -45,12 +45,6 @@ func ParseDedup(value string) (api.Dedup, error) {
 	}
 }
 
-// KindOf returns the kind of a job that an agent has stored, or "" if the job has none.
-func KindOf(h nats.Header) string {
-	kind, _ := ParseKind(h.Get(Kind))
-	return kind
-}
-
 // DedupOf returns the dedup mode of a job that an agent has stored, which says for how long the job's id blocks
 // duplicates. The default is [api.DedupWindow].
 func DedupOf(h nats.Header) api.Dedup {

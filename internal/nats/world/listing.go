@@ -24,8 +24,6 @@ const (
 	scanCostBytes = 4 << 10
 )
 
-var _ leader.UpperLister = (*World)(nil)
-
 // List counts the messages on each subject of the queue's stream, and passes the result to done.
 //
 // After a slow call, the next call gets a longer timeout. With a fixed timeout, retries against a slow server would
@@ -116,7 +114,7 @@ func (w *World) listByScan() *leader.Listing {
 	return list
 }
 
-// ListUpper implements [leader.UpperLister].
+// ListUpper implements [leader.World].
 func (w *World) ListUpper(filters [][]string, done func(*leader.Listing, int)) {
 	if w.messages.Load() < manySubjects {
 		done(nil, 0)

@@ -33,7 +33,3 @@ func (s *Store) FollowPlans(follow func(queue, key string)) {
 func (s *Store) Assign(ctx context.Context, queue, key, plan string) (api.Said, error) {
 	return s.put(ctx, Plan(queue, key), value{Plan: plan})
 }
-
-// HasPlans reports whether any tenant of a queue has an assigned plan. Its cost is proportional to the number of
-// records in the whole bucket.
-func (s *Store) HasPlans(queue string) bool { return len(s.bucket.List(planPrefix+queue+".")) > 0 }

@@ -26,12 +26,6 @@ const (
 	pollPause = 5 * time.Millisecond
 )
 
-// ErrOldLeader is returned when the queue's leader runs an older version that cannot look up jobs. Nothing was done.
-var ErrOldLeader = &api.Error{
-	Code:    api.CodeBroker,
-	Message: "the queue's leader runs an older version of Fairlead, which cannot look up jobs: finish the upgrade",
-}
-
 // Finder looks up and cancels jobs by sending queries to the leaders of their queues. Its exported fields must not
 // change after the first call. It is safe for concurrent use.
 type Finder struct {
@@ -64,14 +58,11 @@ func (f *Finder) collectAsync(ctx context.Context, queue string, q func() tracke
 func (f *Finder) sendQuery(ctx context.Context, queue string, q tracker.Query) (r tracker.Result, err error) {
 	var answer *leader.Answer
 	err = f.limiterFor(queue).run(ctx, func() (err error) {
-		answer, err = f.Lead(ctx, queue, leader.Do{Jobs: tracker.Encode(q)}.Optional())
+		answer, err = f.Lead(ctx, queue, leader.Do{Jobs: tracker.Encode(q)})
 		return err
 	})
 	if err != nil {
 		return r, err
-	}
-	if answer.Jobs == nil {
-		return r, ErrOldLeader
 	}
 	if err := json.Unmarshal(answer.Jobs, &r); err != nil {
 		r.Error = "the leader's answer cannot be read: " + err.Error()
@@ -96,9 +87,6 @@ func (f *Finder) collect(ctx context.Context, queue string, q tracker.Query) (al
 		all.Cancelled.Waiting += r.Cancelled.Waiting
 		all.Cancelled.Running += r.Cancelled.Running
 		for _, found := range r.Found {
-			if !q.MatchesNewerFilters(&found.Job) {
-				continue
-			}
 			if n := len(all.Found); n == limit || size > pageBytes {
 				all.Next = new(all.Found[n-1].At)
 				return all, nil
@@ -231,15 +219,11 @@ func (f *Finder) Cancel(ctx context.Context, queue, id string, key *string) (api
 }
 
 // CancelDelayed asks the queue's leader to cancel the selected delayed jobs. The returned count is valid even if there
-// is an error. It returns [ErrOldLeader] if the leader runs an older version that cannot cancel delayed jobs.
+// is an error.
 func (f *Finder) CancelDelayed(ctx context.Context, queue string, which tracker.Selection) (done api.Cancelled, err error) {
 	for q, most := (tracker.Query{Delayed: &which}), which.Most; ; {
 		r, err := f.sendQuery(ctx, queue, q)
 		done.Waiting += r.Cancelled.Waiting
-		// A result with an unchanged cursor only asks the caller to wait. It is no sign of an old leader.
-		if understood := r.Selected && r.ByKind == (which.Kind != ""); err == nil && !understood && (r.Next == nil || *r.Next != q.After) {
-			return done, ErrOldLeader
-		}
 		if err != nil || r.Next == nil || most > 0 && done.Waiting >= most {
 			return done, err
 		}
@@ -302,12 +286,10 @@ func (f *Finder) Reserve(ctx context.Context, queue, key, id, by string) (*api.J
 		switch {
 		case err != nil:
 			return nil, err
-		case r.Reserved && len(r.Found) > 0:
+		case len(r.Found) > 0:
 			return &r.Found[0].Job, nil
 		case r.Next != nil && *r.Next == q.After:
 			time.Sleep(pollPause)
-		case !r.Reserved:
-			return nil, errNoReservations
 		case r.Next == nil:
 			return nil, nil
 		default:
@@ -315,11 +297,6 @@ func (f *Finder) Reserve(ctx context.Context, queue, key, id, by string) (*api.J
 		}
 	}
 	return nil, &api.Error{Code: api.CodeOverloaded, Message: "the leader of queue " + queue + " is still looking for a job with this id: try again"}
-}
-
-var errNoReservations = &api.Error{
-	Code:    api.CodeBroker,
-	Message: `the queue's leader runs an older version of Fairlead, which does not support "Fairlead-Dedup: unfinished"; finish the upgrade`,
 }
 
 // Release ends a reservation made by [Finder.Reserve]. It ignores errors, because the reservation also expires by

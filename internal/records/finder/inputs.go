@@ -27,8 +27,6 @@ func (f *Finder) Input(ctx context.Context, def *config.Queue, job *api.Job) (in
 		return nil, "", err
 	case len(r.Found) == 0 || !r.Found[0].Job.EnqueuedAt.Equal(job.EnqueuedAt): // a restored stream can reuse a sequence
 		return nil, "the job has left the history", nil
-	case r.Found[0].Input == nil:
-		return nil, "the queue's leader runs a version before 1.3.0, which neither keeps nor reads payloads: finish the upgrade", nil
 	case r.Found[0].Input.Omitted != "":
 		return nil, explainOmission(r.Found[0].Input), nil
 	}

@@ -272,18 +272,6 @@ func (g *Group) Peers() (list []Peer) {
 	return list
 }
 
-// IgnoresSchedules reports whether a live peer is too old to run the schedules that were set through the API.
-func (g *Group) IgnoresSchedules(agent string) bool {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	for _, p := range g.peers { // only one peer has this id
-		if p.live && p.heartbeat.Agent == agent {
-			return !p.heartbeat.Schedules
-		}
-	}
-	return false
-}
-
 // Rivals returns the capsules that compete with one of this agent's capsules for the jobs of a queue. A capsule is a
 // named list of queues that a worker serves. A rival is any other capsule that includes the queue and is used by an
 // app, on this agent or on another live one.

@@ -24,7 +24,7 @@ type heartbeat struct {
 	Definitions map[string]stamp `json:"definitions"`
 	IntervalMS  int64            `json:"interval_ms"`
 	Relays      bool             `json:"relays,omitempty"`    // the agent can act as the relay
-	Schedules   bool             `json:"schedules,omitempty"` // as a leader, it runs the schedules that were set through the API
+	Schedules   bool             `json:"schedules,omitempty"` // always true; without it, 1.3.0 warns that this agent ignores schedules
 }
 
 // stamp identifies a queue's definition by its revision and the hash of its settings.

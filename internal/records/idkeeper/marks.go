@@ -5,14 +5,11 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
-	"github.com/fairlead/fairlead/internal/base/names"
-	"github.com/fairlead/fairlead/internal/core/delayed"
 	"github.com/fairlead/fairlead/internal/core/journal"
-	"github.com/fairlead/fairlead/internal/records/legacy"
+	"github.com/fairlead/fairlead/internal/nats/delays"
 )
 
-// This file writes the markers that free the ids of withdrawn delayed jobs; see [legacy.Marks]. Older agents need them,
-// because they do not ask the leader about delayed jobs. A rollback can bring such agents back at any time.
+// This file writes the markers that free the ids of withdrawn delayed jobs; see [delays.Marks].
 
 // JobEnded tells the keeper that a job has ended. If the job was delayed, and ended in a way that frees its id, such as
 // a cancellation, the next call of [Keeper.WriteMarks] writes a marker that frees the id.
@@ -40,7 +37,7 @@ func (k *Keeper) WriteMarks(timeout time.Duration, proceed func()) func() {
 	marked := sync.OnceFunc(arrive)
 	k.term.After(timeout, marked)
 	go func() {
-		legacy.Marks{Delays: k.Delays}.Release(def, jobs)
+		delays.Marks{Delays: k.Delays}.Release(def, jobs)
 		k.term.Post(marked)
 	}()
 	return arrive
@@ -50,21 +47,8 @@ func (k *Keeper) WriteMarks(timeout time.Duration, proceed func()) func() {
 // before the given time, and runs in the background.
 func (k *Keeper) forgetMarks(before time.Time) {
 	go func() {
-		if err := (legacy.Marks{Delays: k.Delays}).Forget(k.term.Ctx, k.name, before); err != nil && k.term.Ctx.Err() == nil {
+		if err := (delays.Marks{Delays: k.Delays}).Forget(k.term.Ctx, k.name, before); err != nil && k.term.Ctx.Err() == nil {
 			k.Warn("the markers of cancelled delayed jobs cannot be removed; trying again later", "queue", k.name, "error", err)
 		}
 	}()
-}
-
-// EndDeletedByOldAgent records the end of delayed jobs that an older agent has deleted directly from their stream. It
-// calls the callback once the journal has stored those ends.
-func (k *Keeper) EndDeletedByOldAgent(jobs []api.Job, then func()) {
-	for i := range jobs {
-		job := &jobs[i]
-		if token, err := names.EncodeKey(job.Key); err == nil {
-			gone := delayed.Job{Handle: job.Delayed, Line: names.Class(job.Priority) + "." + token, ID: job.ID, Published: job.EnqueuedAt}
-			k.q.IDs(time.Now()).EndDelayed(&gone, string(job.State))
-		}
-	}
-	k.commit(then)
 }

@@ -77,7 +77,7 @@ func (s *search) cancelSelected() (r Result, err error) {
 	}
 	handle := cmp.Or(want.Handle, "*")
 	if want.Kind != "" {
-		handle = "*" // see Selection.OfKind
+		handle = "*"
 	}
 	var jobs []queue.DelayedJob
 	r.Next = &Cursor{Source: fromDelayed, Pos: s.After.Pos}

@@ -25,10 +25,6 @@ func (t *Tracker) attachOutput(job *api.Job, s *queue.Settlement) {
 	}
 }
 
-// Settle applies a worker's ack, nack, reject or snooze by calling [queue.Queue.Settle]. It exists only because
-// [leader.Tracker] requires it, and that interface is part of a published release.
-func (t *Tracker) Settle(now time.Time, s *queue.Settlement) queue.Status { return t.q.Settle(now, s) }
-
 // recordOutput adds a history entry with the output of an ack that a worker has sent a second time. The entry has no
 // other details of the job, because they might have been lost with the leader that handled the first ack.
 func (t *Tracker) recordOutput(now time.Time, s *queue.Settlement) {

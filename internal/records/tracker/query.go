@@ -31,7 +31,7 @@ type Query struct {
 	// Since and Until, unless both are zero, restrict the query to the jobs that have ended in that period.
 	Since time.Time `json:"since,omitzero"`
 	Until time.Time `json:"until,omitzero"`
-	// Input makes a query by Seq ask for [Found.Input]. An older leader ignores it.
+	// Input makes a query by Seq ask for [Found.Input].
 	Input bool `json:"input,omitempty"`
 	// Watch requests a [Notice] when one of the jobs in the result ends.
 	Watch *Watch `json:"watch,omitempty"`
@@ -44,20 +44,17 @@ type Query struct {
 	Release bool   `json:"release,omitempty"`
 	// Unfinished restricts a query by ID to jobs that have not ended.
 	Unfinished bool `json:"unfinished,omitempty"`
-	// Delayed makes the query cancel the selected delayed jobs. Jobs in the queue are not affected. Older leaders
-	// ignore this field.
+	// Delayed makes the query cancel the selected delayed jobs. Jobs in the queue are not affected.
 	Delayed *Selection `json:"delayed,omitempty"`
-	// Ended turns the query into a report. It lists delayed jobs that an older agent has deleted without asking the
-	// leader.
-	Ended []api.Job `json:"ended,omitempty"`
 	// StoreFull turns the query into a report that JetStream refused a job because its store is full.
 	StoreFull bool `json:"store_full,omitempty"`
 }
 
-// MatchesNewerFilters reports whether job satisfies the query's filters by kind, by retry, by pause, by period and by being
-// unfinished. Older leaders ignore those filters, so the asking agent applies them too.
-func (q *Query) MatchesNewerFilters(job *api.Job) bool {
-	return (q.Kind == "" || q.Kind == job.Kind) && (!q.Retries || names.IsRetryHandle(job.Delayed)) && !(q.Unfinished && job.State.Ended()) &&
+// matches reports whether job satisfies all filters of the query. The check is needed because the indexes compare only
+// hashes, and because the job may have changed since the index was read.
+func (q *Query) matches(job *api.Job) bool {
+	return (q.ID == "" || q.ID == job.ID) && (q.Key == nil || *q.Key == job.Key) && (q.State == "" || q.State == job.State) &&
+		(q.Kind == "" || q.Kind == job.Kind) && (!q.Retries || names.IsRetryHandle(job.Delayed)) && !(q.Unfinished && job.State.Ended()) &&
 		(q.Paused == nil || *q.Paused == (job.ShownState() == api.JobPaused)) && period.Selects(q.Since, q.Until, job)
 }
 
@@ -70,15 +67,8 @@ type Selection struct {
 	Most   int     `json:"most,omitempty"`
 	// Overwrite requests that the jobs' messages be overwritten on the server's disk. It is not a filter.
 	Overwrite bool `json:"overwrite,omitempty"`
-	// Kind is one more filter. Set it only with [Selection.OfKind].
+	// Kind is one more filter. With it, Handle is ignored, because 1.3.0 sends a made-up one.
 	Kind string `json:"kind,omitempty"`
-}
-
-// OfKind narrows a selection without a handle to one kind of job. An older leader ignores the kind, so the result also
-// names a handle that no job has. That leader then cancels nothing, instead of everything.
-func (s Selection) OfKind(kind string) Selection {
-	s.Kind, s.Handle = kind, "no-such-handle"
-	return s
 }
 
 // Result is the response to a [Query]. The tracker limits its work for each request, so a result can be partial. The
@@ -90,14 +80,8 @@ type Result struct {
 	Next      *Cursor       `json:"next,omitempty"`
 	Cancelled api.Cancelled `json:"cancelled,omitzero"`
 	Error     string        `json:"error,omitempty"`
-	// Selected confirms that the leader has handled Query.Delayed. An older leader treats that query as a list, and
-	// leaves Selected false.
-	Selected bool `json:"selected,omitempty"`
-	// ByKind confirms that the leader has applied Selection.Kind.
-	ByKind bool `json:"by_kind,omitempty"`
-	// Reserved confirms that the leader has handled Query.Reserve. An older leader treats that query as a lookup, and
-	// leaves Reserved false.
-	Reserved bool `json:"reserved,omitempty"`
+
+	previousResult
 }
 
 // Found is one job in a [Result]. It also has the job's cursor for paging, and the details that a caller needs in order

@@ -14,7 +14,6 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/config"
 	"github.com/fairlead/fairlead/internal/core/history"
-	"github.com/fairlead/fairlead/internal/leader"
 	"github.com/fairlead/fairlead/internal/nats/wire"
 	"github.com/fairlead/fairlead/internal/records/follow"
 )
@@ -109,8 +108,6 @@ func (t *Tracker) Before(proceed func()) {
 	t.flush()
 	t.whenWrittenOrSlow(t.recorder.gate.Next(t.term.Restorable != nil && t.term.Restorable()), proceed)
 }
-
-var _ leader.Observer = (*Tracker)(nil)
 
 // AfterStarts delays the delivery of jobs until the history has recorded that their attempts have started. It returns a
 // function that the caller must call instead of the deliver callback.

@@ -7,7 +7,6 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/config"
 	"github.com/fairlead/fairlead/internal/core/history"
 	"github.com/fairlead/fairlead/internal/records/follow"
@@ -190,12 +189,6 @@ func (s *search) hideErased(found []*Found) error {
 			}
 		}
 	})
-}
-
-// matches reports whether job satisfies all filters of the query. The check is needed because the indexes compare only
-// hashes, and because the job may have changed since the index was read.
-func (s *search) matches(job *api.Job) bool {
-	return (s.ID == "" || s.ID == job.ID) && (s.Key == nil || *s.Key == job.Key) && (s.State == "" || s.State == job.State) && s.MatchesNewerFilters(job)
 }
 
 // finalize prepares a job for the query's result by setting its cursor and its queue name, and returns the job's

@@ -152,9 +152,7 @@ func (t *Tracker) Ask(query []byte, reply func(result []byte)) {
 	if s.StoreFull {
 		t.freeHistorySpace()
 		t.Delays.GiveRoom(t.name)
-	}
-	if len(s.Ended) > 0 || s.StoreFull {
-		t.ids.EndDeletedByOldAgent(s.Ended, func() { reply(Encode(Result{})) })
+		reply(Encode(Result{}))
 		return
 	}
 	t.index.ResetIfLevelsChanged()

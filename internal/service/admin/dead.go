@@ -30,7 +30,7 @@ func (svc *Service) deadLetters(queue string) *repair.Service {
 		AskAboutFailed: func(ctx context.Context, q leader.FailedQuery) *leader.FailedAnswer {
 			ctx, cancel := context.WithTimeout(ctx, maxLeaderWait)
 			defer cancel()
-			if answer, err := svc.node.AskLeader(ctx, queue, leader.Do{Failed: &q}.Optional()); err == nil {
+			if answer, err := svc.node.AskLeader(ctx, queue, leader.Do{Failed: &q}); err == nil {
 				return answer.Failed
 			}
 			return nil

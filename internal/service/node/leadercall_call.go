@@ -28,9 +28,6 @@ var ErrCountUnknown = &api.Error{
 	Message: "no matching jobs remain. The agent cannot tell how many jobs this call removed, because a response from the queue's leader was lost",
 }
 
-// ErrLeaderTooOld is the error for a request that the queue's leader does not know.
-var ErrLeaderTooOld = &api.Error{Code: api.CodeBroker, Message: "the queue's leader runs an older version of Fairlead: finish the upgrade"}
-
 // LeaderFunc sends one request to the leader of one queue, and waits for the answer.
 type LeaderFunc func(context.Context, leader.Do) (*leader.Answer, error)
 
@@ -84,16 +81,9 @@ func TrackLostAnswers(ctx context.Context) (context.Context, *atomic.Bool) {
 func Purge(ctx context.Context, ask LeaderFunc, p leader.Purge) (total leader.Answer, err error) {
 	limit := p.Most
 	for {
-		request := leader.Do{Purge: &p}
-		if p.Kind != "" {
-			request = leader.Do{PurgeKind: &p}.Optional()
-		}
-		answer, err := ask(ctx, request)
+		answer, err := ask(ctx, leader.Do{Purge: &p})
 		if err != nil {
 			return total, err
-		}
-		if p.Kind != "" && !answer.Granted {
-			return total, ErrLeaderTooOld
 		}
 		total.Removed += answer.Removed
 		total.Running += answer.Running

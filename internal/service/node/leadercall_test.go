@@ -65,7 +65,7 @@ func TestThousandsOfCallsRetryAboutOnceASecond(t *testing.T) {
 
 func TestPurgeAddsUpItsBatches(t *testing.T) {
 	gone := errors.New("the leader is gone")
-	more, last := leader.Answer{Removed: 2, Running: 1, Next: 5, Until: 9, Granted: true}, leader.Answer{Removed: 1, Until: 9}
+	more, last := leader.Answer{Removed: 2, Running: 1, Next: 5, Until: 9}, leader.Answer{Removed: 1, Until: 9}
 	for name, c := range map[string]struct {
 		purge    leader.Purge
 		answers  []leader.Answer // the leader is gone after these
@@ -73,17 +73,13 @@ func TestPurgeAddsUpItsBatches(t *testing.T) {
 		removed  int
 		err      error
 	}{
-		"to the end":      {leader.Purge{}, []leader.Answer{more, last}, "[0-0/0 5-9/0]", 3, nil},
-		"to the limit":    {leader.Purge{Most: 6}, []leader.Answer{more, more}, "[0-0/6 5-9/3]", 4, nil},
-		"interrupted":     {leader.Purge{}, []leader.Answer{more}, "[0-0/0 5-9/0]", 2, gone},
-		"an older leader": {leader.Purge{Kind: "mail"}, []leader.Answer{more, {}}, "[0-0/0 5-9/0]", 2, ErrLeaderTooOld},
+		"to the end":   {leader.Purge{}, []leader.Answer{more, last}, "[0-0/0 5-9/0]", 3, nil},
+		"to the limit": {leader.Purge{Most: 6}, []leader.Answer{more, more}, "[0-0/6 5-9/3]", 4, nil},
+		"interrupted":  {leader.Purge{}, []leader.Answer{more}, "[0-0/0 5-9/0]", 2, gone},
 	} {
 		var requests []string
 		total, err := Purge(t.Context(), func(_ context.Context, d leader.Do) (*leader.Answer, error) {
 			p := d.Purge
-			if c.purge.Kind != "" { // an older leader would ignore the kind of an ordinary purge
-				p = d.PurgeKind
-			}
 			requests = append(requests, fmt.Sprintf("%d-%d/%d", p.From, p.Until, p.Most))
 			if len(requests) > len(c.answers) {
 				return nil, gone

@@ -74,7 +74,7 @@ func (n *Node) holdTakes(q *config.Queue) (resume func()) {
 // reportDeliveries waits until the queue has a leader. If a report fails all the same, the jobs return after ack_wait.
 func (n *Node) reportDeliveries(name string, earlier []*delivered.Past) {
 	for _, past := range earlier {
-		report := leader.Do{Delivered: past.Of(name)}.Optional()
+		report := leader.Do{Delivered: past.Of(name)}
 		for tries := 0; tries < maxReportTries && n.Life.Err() == nil; {
 			if _, err := n.AskLeader(n.Life, name, report); err == nil {
 				break

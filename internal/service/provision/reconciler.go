@@ -18,7 +18,7 @@ import (
 	"github.com/fairlead/fairlead/internal/leader"
 	"github.com/fairlead/fairlead/internal/nats/streams"
 	"github.com/fairlead/fairlead/internal/records/group"
-	"github.com/fairlead/fairlead/internal/records/legacy"
+	"github.com/fairlead/fairlead/internal/records/migrate"
 	"github.com/fairlead/fairlead/internal/service/node"
 	"github.com/fairlead/fairlead/internal/service/witness"
 )
@@ -44,11 +44,11 @@ type Reconciler struct {
 
 	node      *node.Node
 	options   Options
-	takeover  *legacy.Takeover // set by Start
-	ready     chan struct{}    // closed once every queue has been set up
-	changed   chan struct{}    // signalled by DefinitionsChanged, read by run
-	reachable chan struct{}    // signalled by Reconnected, read by retry
-	sources   sync.Map         // queue name -> []string, the problems of its source streams
+	migrator  *migrate.Migrator // set by Start
+	ready     chan struct{}     // closed once every queue has been set up
+	changed   chan struct{}     // signalled by DefinitionsChanged, read by run
+	reachable chan struct{}     // signalled by Reconnected, read by retry
+	sources   sync.Map          // queue name -> []string, the problems of its source streams
 	refresh   replicaRefresh
 	syncs     syncCheck
 
@@ -57,6 +57,8 @@ type Reconciler struct {
 	bucket     config.Coordination // the settings last applied to the bucket
 	events     config.Events       // the settings last applied to the event stream
 	reconnects uint64              // the connection's count at the last check of the streams
+	// leadersChecked is true once no queue has had a leader that is too old.
+	leadersChecked bool
 	// storeChecked is true if join has seen the bucket's origin. It does not change afterwards.
 	storeChecked bool
 	// schedulesPending holds the names of the applied queues that prepareSchedules has yet to handle.
@@ -79,8 +81,8 @@ func New(n *node.Node, o Options) *Reconciler {
 // Start starts the reconciler's goroutines, which run until the node stops. Call it after [node.Node.Join].
 func (r *Reconciler) Start() {
 	r.syncs.connectedAtStart = r.node.Client.Connected()
-	r.takeover = legacy.NewTakeover(takeoverHost{r.node}, r.node.Client.Legacy(), r.node.Log)
-	r.node.Go(func() { r.takeover.Run(r.node.Life) })
+	r.migrator = migrate.NewMigrator(r.node.Client.Migration(), func(queue string, why error) { r.node.BarFromLeading(queue, "migrating", why) })
+	r.node.Go(func() { r.migrator.Run(r.node.Life) })
 	r.node.Go(r.run)
 }
 
@@ -197,6 +199,12 @@ func (r *Reconciler) retry(what string, step func(context.Context) error) bool {
 // the agents' shared queue definitions cannot be determined, join still succeeds, and this agent uses its own
 // configuration.
 func (r *Reconciler) join(ctx context.Context) error {
+	if !r.leadersChecked {
+		if err := r.checkLeaders(ctx); err != nil {
+			return err
+		}
+		r.leadersChecked = true
+	}
 	err := r.ensureBucket(ctx)
 	r.storeChecked = r.node.Client.Connected() && r.checkStore(ctx) // an empty NATS may be why the bucket cannot be created
 	// The check precedes this agent's definitions. Publishes wait for it, even if the bucket cannot be set up.
@@ -241,7 +249,9 @@ func (r *Reconciler) applyDefinitions(ctx context.Context) error {
 	survey.Each(ctx, due, ensure, func(def config.Queue, err error) {
 		delete(r.effective, def.Name)                            // a failed update may still have changed the stream
 		if err == nil || errors.Is(err, streams.ErrNotChanged) { // a queue can be led with its old stream settings
-			r.takeover.Guard(def.Name)
+			if r.node.Settings().Coordination.Lead {
+				r.migrator.Guard(def.Name)
+			}
 			r.node.Member(def.Name).Post(func(m *leader.Member) {
 				if err == nil {
 					m.Define(def)

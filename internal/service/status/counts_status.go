@@ -18,11 +18,7 @@ func statusOf(def config.Queue, n *queue.Numbers, delayed []uint64) *api.QueueSt
 		QueueSummary: api.QueueSummary{Name: def.Name, Levels: def.Levels, Bytes: n.Bytes, HeldBack: append([]api.HeldBack{}, n.Held...)},
 		LevelStats:   make([]api.LevelStat, def.Levels), Keys: []api.KeyStat{}, KeysTotal: n.Total, Lost: n.Lost, Usage: n.Usage,
 	}
-	olderLeader := n.Usage == nil // older leaders do not count runnable jobs
 	for i, counted := range n.Levels {
-		if olderLeader {
-			counted.Runnable = counted.Waiting
-		}
 		addLevel(&q.LevelStats[min(i, def.Levels-1)], counted)
 		q.Stored += uint64(counted.Waiting + counted.InFlight + counted.Later)
 	}
@@ -41,9 +37,7 @@ func statusOf(def config.Queue, n *queue.Numbers, delayed []uint64) *api.QueueSt
 		q.Runnable += level.Runnable
 		q.OldestAgeSeconds = max(q.OldestAgeSeconds, level.OldestAgeSeconds)
 	}
-	if olderLeader {
-		q.OldestRunnableSeconds = q.OldestAgeSeconds
-	} else if !n.OldestRunnable.IsZero() {
+	if !n.OldestRunnable.IsZero() {
 		q.OldestRunnableSeconds = max(time.Since(n.OldestRunnable).Seconds(), 0)
 	}
 	if n.Suggestion != "" {

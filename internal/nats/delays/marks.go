@@ -1,4 +1,4 @@
-package legacy
+package delays
 
 import (
 	"context"
@@ -14,21 +14,19 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/config"
 	"github.com/fairlead/fairlead/internal/base/names"
-	"github.com/fairlead/fairlead/internal/nats/delays"
 	"github.com/fairlead/fairlead/internal/nats/headers"
 	"github.com/fairlead/fairlead/internal/nats/wire"
 )
 
 // Marks reads and writes marker messages, which make the id of a delayed job usable again after the job was cancelled
-// or otherwise withdrawn. Older agents need the markers, because they do not ask the leader about delayed jobs. The
-// markers are also needed when the leader has forgotten a job.
+// or otherwise withdrawn. Publishers need the markers when the leader has forgotten a job.
 //
 // JetStream rejects a repeated id for the whole dedup window, even if the first message was deleted. So withdrawing a
 // job leaves a marker, which is an empty message on the subject gone.<hash of tenant and id>. When JetStream reports a
 // duplicate, the publisher looks for a marker that is newer than the first message. If it finds one, it stores its
 // message under an id that is derived from the marker's sequence. All publishers find the same marker, so they still
 // deduplicate against each other.
-type Marks struct{ *delays.Delays }
+type Marks struct{ *Delays }
 
 // goneToken is the first token of a marker's subject after the queue's prefix. goneID is the prefix of a marker's
 // message id.
