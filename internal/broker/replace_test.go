@@ -129,8 +129,8 @@ func TestDelayedVersions(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		r := newRig(t, nil)
 		r.mover()
-		began := time.Now()
 		r.publishReplacement("1", 2*time.Second, 4*time.Second)
+		began := time.Now() // the publish has waited for an election of random length
 		r.publishReplacement("2", 2*time.Second, 4*time.Second)
 		if n := r.leftDelayed(); n != 1 {
 			t.Errorf("%d are delayed", n)
