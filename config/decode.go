@@ -281,11 +281,13 @@ func (d *decoder) pairs(n *yaml.Node, at string, seen map[string]pair, depth int
 	case n.Kind == yaml.SequenceNode:
 		merged = n.Content
 	case n.Kind != yaml.MappingNode:
-		d.problemAt(where, at, "a merge (<<) needs a mapping")
+		d.problemAt(where, at, "a merge (<<) needs a mapping, as in <<: *defaults")
 	default:
 		for p := range slices.Chunk(n.Content, 2) {
 			key := cmp.Or(p[0].Alias, p[0])
 			switch first, twice := seen[key.Value]; {
+			case key.Kind == yaml.MappingNode && p[0].Alias != nil:
+				d.problemAt(p[0], at, "an alias of a mapping cannot be a key: to merge it, write <<: *%s", shorten(p[0].Value))
 			case key.Kind != yaml.ScalarNode:
 				d.problemAt(key, at, "a key must be plain text, not a list or a mapping")
 			case key.Tag == "!!merge" && d.lookup != nil:

@@ -94,11 +94,21 @@ func positionOf(text string, i int) *yaml.Node {
 
 var errorForm = regexp.MustCompile(`(?s)^(?:yaml: )?(?:line ([0-9]+): )?(.*?)(?:unknown anchor '(.*)' referenced)?$`)
 
+// findAlias returns the offset of the first alias of an anchor in text, or -1. It prefers one that is outside a comment, and is
+// not the start of a longer name.
+func findAlias(text, anchor string) int {
+	alias := regexp.MustCompile(`(?m)^[^#\n]*?(\*` + regexp.QuoteMeta(anchor) + `)(?:[^\w-]|$)`)
+	if found := alias.FindStringSubmatchIndex(text); found != nil {
+		return found[2]
+	}
+	return strings.Index(text, "*"+anchor)
+}
+
 // syntaxProblem converts an error of the YAML parser to a position in text and a helpful message. The parser reports no
 // column, and its line number is sometimes missing or wrong.
 func syntaxProblem(text string, err error) (*yaml.Node, string) {
 	m := errorForm.FindStringSubmatch(err.Error())
-	if at := strings.Index(text, "*"+m[3]); m[3] != "" && at >= 0 {
+	if at := findAlias(text, m[3]); m[3] != "" && at >= 0 {
 		return positionOf(text, at), fmt.Sprintf("there is no anchor &%s before this alias", shorten(m[3]))
 	}
 	line, _ := strconv.Atoi(m[1])

@@ -45,7 +45,9 @@ func TestHostileFiles(t *testing.T) {
 		"deep block":               {strings.Repeat("- ", 100_000), "1:1: the file is not YAML: exceeded max depth of 10000"},
 		"key is a list":            {"? [a]\n: b\n" + minimal, "1:3: a key must be plain text, not a list or a mapping"},
 		"duplicate key":            {minimal + "nats: {}\n", "4:1: nats: this key appears twice, first on line 1: remove one of the two"},
-		"a merge of nothing":       {minimal + "<<: 3\n", "4:5: a merge (<<) needs a mapping"},
+		"a merge of nothing":       {minimal + "<<: 3\n", "4:5: a merge (<<) needs a mapping, as in <<: *defaults"},
+		"an alias in a comment":    {"# *base\nx-a: &bases {}\nlog: *bases\nnats: *base\n", "4:7: there is no anchor &base before this alias"},
+		"an alias without <<":      {"x-a: &a {ttl: 1h}\nnats: {url: nats://n}\nqueues: [{name: q, *a }]\n", "3:20: queues[0]: an alias of a mapping cannot be a key: to merge it, write <<: *a"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if got := strings.Join(problems(t, c.text), "\n"); got != c.want {
