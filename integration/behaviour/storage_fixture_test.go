@@ -27,8 +27,8 @@ func starterQueue(t *testing.T, edits ...string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	text := regexp.MustCompile(`bytes: \d+[MG]iB`).ReplaceAllString(string(file[strings.Index(string(file), "queues:"):]), "bytes: 2MiB")
-	for edit := range slices.Chunk(append([]string{"name: default", "name: q"}, edits...), 2) {
+	text := regexp.MustCompile(`bytes: \d+[MG]iB`).ReplaceAllString("queues:\n"+harness.StarterQueue(string(file), "q"), "bytes: 2MiB")
+	for edit := range slices.Chunk(edits, 2) {
 		if !strings.Contains(text, edit[0]) {
 			t.Fatalf("the file of init has no %q", edit[0])
 		}

@@ -50,15 +50,14 @@ var sizeSetting = regexp.MustCompile(`bytes: (\d+)([MG])iB`)
 
 // scaledQueues returns a copy of the file's queue for each name, with all sizes divided by scale.
 func scaledQueues(file string, names []string, scale int) string {
-	_, queue, _ := strings.Cut(file, "queues:\n")
-	queue = sizeSetting.ReplaceAllStringFunc(queue, func(setting string) string {
+	file = sizeSetting.ReplaceAllStringFunc(file, func(setting string) string {
 		parts := sizeSetting.FindStringSubmatch(setting)
 		size, _ := strconv.Atoi(parts[1])
 		return fmt.Sprint("bytes: ", max(size<<map[string]int{"M": 20, "G": 30}[parts[2]]/scale, 1<<20)) // the least valid size
 	})
 	text := "queues:\n"
 	for _, name := range names {
-		text += strings.Replace(queue, "name: default", "name: "+name, 1)
+		text += harness.StarterQueue(file, name)
 	}
 	return text + "capsules: [{name: app, concurrency: 100, queues: [" + strings.Join(names, ", ") + "]}]\n"
 }

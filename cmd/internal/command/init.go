@@ -38,6 +38,8 @@ are shared fairly between tenants. The queue has three priority levels, steps, s
 history of ended jobs. Retries last about a day, and a job of a new kind waits up to 15 minutes
 for a worker that knows it. When dead letters fill their room, the oldest are dropped.
 
+The settings are under x-defaults, so a further queue is one line: - {name: emails, <<: *defaults}
+
 The sizes need a NATS server with 4 GiB of storage for each queue. Lower them for a smaller server.
 On a cluster, each queue gets three replicas. An existing file is never overwritten.
 

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"encoding/base64"
 	"fmt"
 	"os"
 	"reflect"
@@ -35,6 +36,36 @@ func TestInitWritesTheRecommendedSettingsOnce(t *testing.T) {
 	s.mustRun(exitFailure, "init", "--config", "mine.yaml")
 	if text, _ := os.ReadFile("mine.yaml"); string(text) != "mine" || !strings.Contains(s.errs.String(), "already exists") {
 		t.Errorf("the file now has %q; stderr: %s", text, s.errs.String())
+	}
+}
+
+func TestTheQueuesAndTheHistoryInInitsCommentsWork(t *testing.T) {
+	text := strings.NewReplacer("  # - {", "  - {", "  history: 24h", "  #", "# history:", "history:").Replace(starterConfig)
+	cfg, warnings, err := config.Parse("fairlead.yaml", []byte(text), nil)
+	if err != nil || len(warnings) > 0 || len(cfg.Queues) != 3 {
+		t.Fatal(err, warnings)
+	}
+	emails, imports, first := cfg.Queues[0], cfg.Queues[1], cfg.Queues[2]
+	if imports.Limits.InFlight != 5 {
+		t.Errorf("the extended limits are %+v", imports.Limits)
+	}
+	emails.Name, imports.Name, imports.Limits.InFlight = first.Name, first.Name, first.Limits.InFlight
+	if !reflect.DeepEqual(emails, first) || !reflect.DeepEqual(imports, first) {
+		t.Errorf("the queues differ:\n%+v\n%+v\n%+v", emails, imports, first)
+	}
+	// Celery encodes the arguments in Base64, and repeats up to 1 KiB of them twice. Its envelope takes about 1 KiB more.
+	if mail := int64(base64.StdEncoding.EncodedLen(8<<10) + 3<<10); first.KeptPayload() < mail {
+		t.Errorf("the history keeps %d bytes, and a Celery mail of 8 KB takes %d", first.KeptPayload(), mail)
+	}
+}
+
+func TestAMistakeInInitsSharedSettingsIsReportedAtItsLine(t *testing.T) {
+	before, _, _ := strings.Cut(starterConfig, "steps: true")
+	text := strings.Replace(starterConfig, "steps: true", "stepz: true", 1)
+	_, _, err := config.Parse("fairlead.yaml", []byte(text), nil)
+	place := fmt.Sprintf("fairlead.yaml:%d:3:", strings.Count(before, "\n")+1)
+	if err == nil || strings.Count(err.Error(), "fairlead.yaml:") != 1 || !strings.Contains(err.Error(), place) {
+		t.Errorf("want one error at %s, got:\n%v", place, err)
 	}
 }
 

@@ -63,10 +63,10 @@ def queues_from_init(binary: Path, folder: Path, replicas: int) -> str:
     """Return the queues of the file that the binary's init writes, with the given number of replicas."""
     path = folder / "init.yaml"
     subprocess.run([binary, "init", "--config", path], check=True, stdout=subprocess.DEVNULL)
-    queues, found = re.subn(r"# replicas: \d+", f"replicas: {replicas}", path.read_text().partition("\nqueues:\n")[2])
+    queues, found = re.subn(r"# replicas: \d+", f"replicas: {replicas}", re.sub(r"(?m)^nats:\n(  .*\n)+", "", path.read_text()))
     if found != 1:
         raise TrialError(f"the file from {binary} init has no place for the number of replicas")
-    return f"queues:\n{queues}"
+    return queues
 
 
 def call_agent(agent_socket: Path, method: str, path: str, body: object = None) -> Any:

@@ -35,7 +35,7 @@ class Errors(World):
         self.send("early", "fills it", {"queue": "tiny"})
         for settings, options, error, text in [
             ({"broker_url": f"fairlead://{self.folder}/none.sock"}, {}, OperationalError, "no agent answers on .*none.sock.*fairlead run --dev"),
-            ({}, {"queue": "no.such"}, OperationalError, r"no queue for 'no\.such': add \{name: no-such.*queue_names"),
+            ({}, {"queue": "no.such"}, OperationalError, r"no queue for 'no\.such': add \{name: no-such, fair_share.*queue_names.*no-such, <<: \*defaults"),
             ({}, {"queue": "tiny"}, OperationalError, "queue_full"),
             ({}, {"priority": "high"}, ValueError, "priority is 'high': use a whole number"),
             ({"broker_url": "fairlead://localhost:6379/0"}, {}, ImproperlyConfigured, "write fairlead:// or fairlead:///path"),

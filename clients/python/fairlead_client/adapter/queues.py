@@ -204,10 +204,12 @@ class Queues:
         return json.loads(pool.call("GET", f"{path}?keys=0"))
 
     def _undeclared(self, names: list[str]) -> FairleadError:
-        entries = ", ".join(f"{{name: {ours}, fair_share: true}}" for ours in dict.fromkeys(map(self.name, names)))
+        missing = list(dict.fromkeys(map(self.name, names)))
+        entries = ", ".join(f"{{name: {ours}, fair_share: true}}" for ours in missing)
         return FairleadError(
             "unknown_queue",
             f"the agent has no queue for {', '.join(map(repr, names))}: add {entries} to the queues in its configuration, "
-            f"or choose an existing queue in {self._setting}. In a file from fairlead init, rename or copy the queue 'default'",
+            f"or choose an existing queue in {self._setting}. If that file has &defaults, as fairlead init writes it, "
+            f"add each queue as {{name: {missing[0]}, <<: *defaults}} instead",
             status=404,
         )

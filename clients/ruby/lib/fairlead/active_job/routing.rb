@@ -22,7 +22,8 @@ module Fairlead
       def self.explain(error, subject)
         return error unless error.code == "unknown_queue"
 
-        cure = "#{subject}: declare it under queues in the agent's configuration, or map it to a declared one with Fairlead's setting queue_names"
+        cure = "#{subject}: declare it under queues in the agent's configuration, or map it to a declared one with Fairlead's setting queue_names. " \
+               "If that file has &defaults, as fairlead init writes it, a queue is {name: NAME, <<: *defaults}"
         Error.new(error.code, "#{error.detail.delete_suffix(".")}. #{cure}", status: error.status)
       end
 
