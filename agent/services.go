@@ -66,8 +66,13 @@ type metricsSource struct{ agent *Agent }
 // Status returns the agent's cached status. It does not query NATS, because every agent is scraped frequently. The
 // health of the stream replicas needs no query here, since the agent that leads each queue reports it in its own
 // metrics.
-func (s metricsSource) Status() *api.AgentStatus    { return s.agent.reporter.CachedStatus() }
-func (s metricsSource) Ready() error                { return s.agent.Ready() }
-func (s metricsSource) Book() delivery.Stats        { return s.agent.node.Book.Stats() }
-func (s metricsSource) Definitions() []config.Queue { return s.agent.reporter.Definitions() }
-func (s metricsSource) Samples() []overview.Sample  { return s.agent.reporter.Overviews.Samples() }
+func (s metricsSource) Status() *api.AgentStatus           { return s.agent.reporter.CachedStatus() }
+func (s metricsSource) Ready() error                       { return s.agent.Ready() }
+func (s metricsSource) Book() delivery.Stats               { return s.agent.node.Book.Stats() }
+func (s metricsSource) Definitions() []config.Queue        { return s.agent.reporter.Definitions() }
+func (s metricsSource) Samples() []overview.Sample         { return s.agent.reporter.Overviews.Samples() }
+func (s metricsSource) Health() map[string]delivery.Health { return s.agent.node.Book.Health() }
+
+func (s metricsSource) Replicas(queue string) (down, behind int, known bool) {
+	return s.agent.node.Client.Streams.Replicas.Unhealthy(queue)
+}

@@ -1735,7 +1735,6 @@ components:
         oldest_age_seconds: {type: number}
         window_seconds: {type: number, description: of what time the rates are; 0 in the first overview}
         deliveries: {type: integer, format: int64, description: "by all agents, within the window"}
-        local: {type: boolean, description: "an older agent leads, so deliveries and waits are this agent's only"}
         leader: {type: string}
         share_by: {type: string, enum: [turns, time, cost]}
         slot_remedies: {type: string, description: "what would help if a noisy tenant's slow jobs held the slots"}

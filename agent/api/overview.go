@@ -38,10 +38,7 @@ type QueueOverview struct {
 	// SlotRemedies says what would help if a noisy tenant's slow jobs held the slots. It is "" while no tenant is noisy.
 	SlotRemedies string `json:"slot_remedies,omitempty"`
 	Leader       string `json:"leader,omitempty"`
-	// Local is true while an agent of an older version leads the queue. Deliveries and waits then cover only this
-	// agent, and Work is empty.
-	Local bool `json:"local,omitempty"`
-	Work  Work `json:"work,omitzero"`
+	Work         Work   `json:"work,omitzero"`
 	// Kinds lists the busiest and the most failing of KindsTotal kinds, and all paused ones, by recent worker time.
 	Kinds      []KindStat `json:"kinds,omitempty"`
 	KindsTotal int        `json:"kinds_total,omitempty"`

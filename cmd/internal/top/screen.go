@@ -202,9 +202,6 @@ func findings(o *api.Overview) (list []string) {
 	}
 	for i := range o.Queues {
 		q := &o.Queues[i]
-		if q.Local {
-			list = append(list, plain.Text(q.Name+": its leader is an older version, so only this agent's deliveries are counted"))
-		}
 		if q.Culprit != nil {
 			list = append(list, plain.Text(q.Name+": "+q.Culprit.Says))
 		}
@@ -214,17 +211,11 @@ func findings(o *api.Overview) (list []string) {
 		if q.Noisy.Tenants == 0 || q.Culprit != nil && !q.Culprit.OneTenant {
 			continue
 		}
-		who := fmt.Sprintf("%d tenants are noisy", q.Noisy.Tenants)
-		for _, t := range q.Tenants {
-			if t.Noisy && q.Noisy.Tenants == 1 {
-				who = plain.Key(t.Key) + " is noisy"
-			}
-		}
 		share := fmt.Sprintf("%.0f%% of the deliveries", 100*q.Noisy.Share)
 		if q.Noisy.Work.TimeShare > 0 {
 			share = fmt.Sprintf("%.0f%% of the worker time, %s", 100*q.Noisy.Work.TimeShare, share)
 		}
-		said := fmt.Sprintf("%s: %s, %d waiting, %s (fair %.0f%%)", q.Name, who, q.Noisy.Waiting, share, 100*q.Noisy.Fair)
+		said := fmt.Sprintf("%s: %s, %d waiting, %s (fair %.0f%%)", q.Name, nameNoisy(q), q.Noisy.Waiting, share, 100*q.Noisy.Fair)
 		if q.Quiet.Deliveries > 0 {
 			said += "; quiet tenants waited " + durationCell(q.Quiet.WaitedSeconds, true).text
 		}
@@ -234,6 +225,26 @@ func findings(o *api.Overview) (list []string) {
 		list = append(list, plain.Text(warning))
 	}
 	return list
+}
+
+// nameNoisy says who is noisy. It names the first few tenants, and counts the others.
+func nameNoisy(q *api.QueueOverview) string {
+	const mostNamed = 3
+	var names []string
+	for _, t := range q.Tenants {
+		if t.Noisy && len(names) < mostNamed {
+			names = append(names, plain.Key(t.Key))
+		}
+	}
+	switch others := q.Noisy.Tenants - len(names); {
+	case len(names) == 0:
+		return fmt.Sprintf("%d tenants are noisy", others)
+	case others > 0:
+		names = append(names, fmt.Sprint(others, " more"))
+	case len(names) == 1:
+		return names[0] + " is noisy"
+	}
+	return strings.Join(names[:len(names)-1], ", ") + " and " + names[len(names)-1] + " are noisy"
 }
 
 func (m *Model) tabs() string {

@@ -241,3 +241,14 @@ func checkScreen(t *testing.T, m Model) {
 		t.Fatalf("an escape sequence of somebody else's: %q", bare)
 	}
 }
+
+func TestTheHeadlineNamesUpToThreeNoisyTenants(t *testing.T) {
+	var q api.QueueOverview
+	for i, want := range []string{"a is noisy", "a and b are noisy", "a, b and c are noisy", "a, b, c and 1 more are noisy"} {
+		q.Tenants = append(q.Tenants, api.TenantOverview{Key: "quiet"}, api.TenantOverview{Key: "abcd"[i : i+1], Noisy: true})
+		q.Noisy.Tenants++
+		if got := nameNoisy(&q); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}

@@ -9,7 +9,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/fairlead/fairlead/agent/api"
-	"github.com/fairlead/fairlead/internal/apps/delivery"
 	"github.com/fairlead/fairlead/internal/core/holds"
 	"github.com/fairlead/fairlead/internal/nats/counters"
 )
@@ -156,10 +155,7 @@ func (m *Metrics) collectHealth(out sink, problems []api.Problem) {
 		troubled[p.Queue] = true
 		out.add(problem, 1, p.Queue, p.Reason)
 	}
-	var health map[string]delivery.Health
-	if m.o.Health != nil {
-		health = m.o.Health()
-	}
+	health := m.o.Source.Health()
 	for _, def := range m.o.Source.Definitions() {
 		out.flag(serves, !troubled[def.Name], def.Name)
 		out.add(overdue, float64(health[def.Name].Overdue), def.Name)
@@ -169,10 +165,7 @@ func (m *Metrics) collectHealth(out sink, problems []api.Problem) {
 }
 
 func (m *Metrics) collectReplicas(out sink, queue string) {
-	if m.o.Replicas == nil {
-		return
-	}
-	if down, behind, known := m.o.Replicas(queue); known {
+	if down, behind, known := m.o.Source.Replicas(queue); known {
 		out.add(replicas, float64(down), queue, "down")
 		out.add(replicas, float64(behind), queue, "behind")
 	}
@@ -279,12 +272,8 @@ func collectStopped(out sink, q *api.QueueStatus) {
 }
 
 // collectUsage exports the time that workers have spent on a queue's jobs, and the fraction of the recent time that
-// each of the busiest tenants used. It exports nothing if the queue's leader runs an older version, which does not
-// measure worker time.
+// each of the busiest tenants used.
 func (m *Metrics) collectUsage(out sink, q *api.QueueStatus) {
-	if q.Usage == nil {
-		return
-	}
 	out.add(workerTime, q.Usage.WorkerSeconds, q.Name)
 	for _, k := range q.Busiest[:min(m.o.TopKeys, len(q.Busiest))] {
 		if k.Usage != nil && q.Usage.RecentSeconds > 0 {

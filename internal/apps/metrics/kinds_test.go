@@ -40,7 +40,7 @@ func TestKindsAreCountedUpToALimit(t *testing.T) {
 
 func TestAPausedKindIsExported(t *testing.T) {
 	m, _ := newMetrics(0)
-	status := &api.QueueStatus{Controls: api.QueueControls{PausedKinds: []api.PausedKind{{Kind: "mail"}}}}
+	status := &api.QueueStatus{Usage: &api.Usage{}, Controls: api.QueueControls{PausedKinds: []api.PausedKind{{Kind: "mail"}}}}
 	status.Name = "jobs"
 	m.o.Source = &fake{samples: []overview.Sample{{QueueStatus: status, At: time.Now()}}}
 	all, _ := scrape(t, m)

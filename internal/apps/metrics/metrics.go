@@ -38,20 +38,21 @@ type Source interface {
 	Definitions() []config.Queue
 	// Samples returns the job counts of all queues. It blocks for at most two seconds.
 	Samples() []overview.Sample
+	// Health returns the health of this agent's workers, by queue.
+	Health() map[string]delivery.Health
+	// Replicas returns the numbers of a queue's unhealthy replicas.
+	Replicas(queue string) (down, behind int, known bool)
 }
 
 // Options configure a Metrics.
 type Options struct {
 	Source   Source
-	Health   func() map[string]delivery.Health // by queue; may be nil
 	Counters *counters.Counters
 	// TopKeys is how many tenants of a queue each metric may name in its labels. 0 means none.
 	TopKeys int
 	Version string
 	Queues  []config.Queue // the configured queues, whose counters start at 0 instead of being absent
 	Logger  hclog.Logger
-	// Replicas returns the numbers of a queue's unhealthy replicas, without querying a server. It may be nil.
-	Replicas func(queue string) (down, behind int, known bool)
 }
 
 // Metrics collects the Prometheus metrics of one agent. It is also the delivery.Observer that counts deliveries. It is

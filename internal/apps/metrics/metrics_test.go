@@ -46,6 +46,17 @@ func (f *fake) Status() *api.AgentStatus {
 	}
 }
 
+func (f *fake) Health() map[string]delivery.Health { return nil }
+func (f *fake) Replicas(string) (int, int, bool)   { return 0, 0, false }
+
+// replicatedFake is a fake with two replicas that are down, and one that is behind.
+type replicatedFake struct {
+	fake
+	known bool
+}
+
+func (f *replicatedFake) Replicas(string) (int, int, bool) { return 2, 1, f.known }
+
 func (f *fake) Ready() error         { return errors.New("not now") }
 func (f *fake) Book() delivery.Stats { return delivery.Stats{Extended: 5} }
 func (f *fake) Definitions() []config.Queue {
@@ -213,9 +224,8 @@ func TestWhatIsShown(t *testing.T) {
 func TestReplicasAreShownOnlyIfTheyAreKnown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, _ := newMetrics(0)
-		m.o.Source = &fake{testSamples()}
 		for _, known := range []bool{true, false} {
-			m.o.Replicas = func(string) (int, int, bool) { return 2, 1, known }
+			m.o.Source = &replicatedFake{fake{testSamples()}, known}
 			all, _ := scrape(t, m)
 			for state, want := range map[string]float64{"down": 2, "behind": 1} {
 				if got, shown := value(all, "fairlead_unhealthy_replicas", "queue=jobs", "state="+state); shown != known || shown && got != want {
@@ -260,8 +270,7 @@ func TestTheDocumentationListsThemAll(t *testing.T) {
 		m, b := newMetrics(2)
 		samples := testSamples()
 		samples[0].Controls.PausedKinds = []api.PausedKind{{Kind: "mail"}}
-		m.o.Source = &fake{samples}
-		m.o.Replicas = func(string) (int, int, bool) { return 0, 0, true }
+		m.o.Source = &replicatedFake{fake{samples}, true}
 		endJobOfKind(m, 0, "mail", delivery.Acked)
 		b.Refused.Add("jobs", "max_messages")
 		b.Evicted.Add("jobs", "1")

@@ -57,7 +57,7 @@ func (c *collector) collect(ctx context.Context, source Source, ledger *Ledger, 
 	now := time.Now()
 	o := &api.Overview{At: now.UTC(), Status: source.Status(), Queues: []api.QueueOverview{}}
 	c.last = now
-	defs, notes, disconnected := source.Definitions(), ledger.drain(), !o.Status.Broker.Connected
+	defs, weights, disconnected := source.Definitions(), ledger.drain(), !o.Status.Broker.Connected
 	var failed []string
 	for _, def := range defs {
 		r := c.queues[def.Name]
@@ -67,7 +67,7 @@ func (c *collector) collect(ctx context.Context, source Source, ledger *Ledger, 
 		}
 		if disconnected { // do not query: each queue would wait for its timeout
 			r.markStale(def)
-		} else if err := r.refresh(ctx, source, def, notes[def.Name], len(defs), viewers); err != nil {
+		} else if err := r.refresh(ctx, source, def, weights[def.Name], len(defs), viewers); err != nil {
 			if errors.Is(err, context.DeadlineExceeded) {
 				err = errors.New("JetStream did not answer in time")
 			}
@@ -101,31 +101,28 @@ func (r *queueState) markStale(def config.Queue) {
 	}
 }
 
-// refresh queries one queue, and updates its overview and its sample for the metrics. p holds this agent's deliveries
-// since the last refresh, and can be nil. The queues argument is the total number of queues, among which the limits on
+// refresh queries one queue, and updates its overview and its sample for the metrics. The weights are those of the jobs that this
+// agent has delivered since the last refresh. The queues argument is the total number of queues, among which the limits on
 // tenant rows and lookups are divided.
-func (r *queueState) refresh(ctx context.Context, source Source, def config.Queue, p *period, queues int, viewers bool) error {
+func (r *queueState) refresh(ctx context.Context, source Source, def config.Queue, weights jobWeights, queues int, viewers bool) error {
 	ctx, cancel := context.WithTimeout(ctx, queueTimeout)
 	defer cancel()
 	status, err := source.Queue(ctx, def.Name, maxTenantsFetched)
 	if err != nil {
 		return err
 	}
-	if p == nil {
-		p = newPeriod()
-	}
-	p.at = time.Now()
-	p = r.counters.advance(status, p)
+	p := r.counters.advance(status, time.Now())
 	for key, g := range p.tenants { // order does not matter
+		g.weight = weights[key]
 		if weight, set := source.FixedWeight(def, key); set {
 			g.weight = weight
-			p.tenants[key] = g
 		}
+		p.tenants[key] = g
 	}
 	q := &api.QueueOverview{
 		QueueSummary: status.QueueSummary, FairShare: def.FairShare.Enabled, OldestAgeSeconds: status.OldestAgeSeconds,
 		LevelStats: []api.LevelOverview{}, Tenants: []api.TenantOverview{}, AsOf: p.at.UTC(), Warnings: status.Warnings,
-		Leader: status.Leader, Local: status.Usage == nil,
+		Leader: status.Leader,
 	}
 	q.Pause, q.PausedKinds = status.Controls.Paused, status.Controls.PausedKinds
 	if q.FairShare {

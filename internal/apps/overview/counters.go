@@ -17,16 +17,12 @@ type counters struct {
 }
 
 // advance returns the deliveries that all agents have made since the previous call. It computes them from the leader's
-// counters in the given status, and keeps those counters for the next call. If the leader has no counters, it returns
-// the local argument, which holds only this agent's deliveries.
-func (c *counters) advance(status *api.QueueStatus, local *period) *period {
+// counters in the given status, which was read at the given time, and keeps those counters for the next call.
+func (c *counters) advance(status *api.QueueStatus, at time.Time) *period {
 	last := *c
-	*c = counters{at: local.at, queue: status.Usage, levels: map[int]*api.Usage{}, tenants: map[string]*api.Usage{}}
-	if status.Usage == nil {
-		return local
-	}
+	*c = counters{at: at, queue: status.Usage, levels: map[int]*api.Usage{}, tenants: map[string]*api.Usage{}}
 	p := newPeriod()
-	p.at = local.at
+	p.at = at
 	for _, l := range status.LevelStats {
 		c.levels[l.Priority] = l.Usage
 		p.levels[l.Priority] = usageDelta(last.levels[l.Priority], l.Usage).deliveries
@@ -45,7 +41,6 @@ func (c *counters) advance(status *api.QueueStatus, local *period) *period {
 		if unknown || g == (deliveryStats{}) {
 			continue
 		}
-		g.weight = local.tenants[k.Key].weight
 		p.tenants[k.Key] = g
 		rest.deliveries -= g.deliveries
 		rest.settled = rest.minus(g.settled)
@@ -82,7 +77,6 @@ func (g deliveryStats) withPeaks(wait, age time.Duration) deliveryStats {
 		return deliveryStats{settled: g.settled}
 	}
 	n := time.Duration(g.deliveries)
-	g.waits = g.deliveries
 	g.longest = min(max(wait, g.waited/n), g.waited)
 	g.oldest = min(max(age, g.aged/n), g.aged)
 	return g

@@ -50,10 +50,6 @@ func TestFiguresComeFromTheLeader(t *testing.T) {
 			near(t, "failure rate", row.Work.FailureRate, 0.25)
 			near(t, "running time", row.Work.RunSeconds, 0.5)
 		}
-		f.queues = []*api.QueueStatus{queueOf("orders")}
-		if !freshOverview(t, w).Queues[0].Local {
-			t.Error("the overview does not say that the leader has no counters")
-		}
 	})
 }
 
@@ -61,8 +57,8 @@ func TestATenantThatEntersTheListBringsNoOldDeliveries(t *testing.T) {
 	var c counters
 	unnamed := queueWithUsage(start, api.KeyStat{Key: "a", Usage: &api.Usage{Started: 900}})
 	unnamed.Keys, unnamed.Busiest = nil, nil
-	c.advance(unnamed, &period{at: start.Add(time.Hour)})
-	p := c.advance(queueWithUsage(start, api.KeyStat{Key: "a", Usage: &api.Usage{Started: 903}}), &period{at: start.Add(time.Hour + time.Second)})
+	c.advance(unnamed, start.Add(time.Hour))
+	p := c.advance(queueWithUsage(start, api.KeyStat{Key: "a", Usage: &api.Usage{Started: 903}}), start.Add(time.Hour+time.Second))
 	if len(p.tenants) != 0 || p.others.deliveries != 3 {
 		t.Errorf("%+v", p)
 	}
@@ -118,7 +114,7 @@ func TestSnoozesAreNoWork(t *testing.T) {
 			}
 			status := queueWithUsage(start, uses("big", 1000, c.done, c.snoozed), uses("small", 2, 20, 0))
 			after := time.Duration(second) * time.Second
-			v = q.viewStatus(after, MostRows, status, read.advance(status, &period{at: start.Add(after)}))
+			v = q.viewStatus(after, MostRows, status, read.advance(status, start.Add(after)))
 		}
 		big := v.Tenants[0]
 		if big.Noisy != c.noisy || big.Outsized == c.noisy || (v.Noisy.Tenants == 1) != c.noisy || v.Quiet.Tenants != 1 || v.TenantsActive != 2 || *big.CostLeft != -5 {

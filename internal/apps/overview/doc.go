@@ -1,7 +1,6 @@
 // Package overview takes snapshots of an agent and its queues for the dashboard, the top command and the metrics.
 //
-//   - A [Ledger] observes every delivery. While there are viewers, it counts each tenant's deliveries since the last
-//     snapshot.
+//   - A [Ledger] observes every delivery. While there are viewers, it notes the weights that are set on jobs.
 //   - A [Watcher] builds an [api.Overview] on request, and caches it briefly for other viewers. It asks the leaders for
 //     their queues' backlogs and delivery counters, and turns the differences into rates and shares. For the metrics it
 //     takes a [Sample] of each queue, which omits the details that only people read.
@@ -36,8 +35,7 @@
 //
 // # Non-guarantees
 //
-//   - If the leader has no counters, the overview covers only this agent's deliveries, and says so. A weight that is
-//     set only on jobs is known only to the agents that deliver those jobs.
+//   - A weight that is set only on jobs is known only to the agents that deliver those jobs.
 //   - The leader lists only its largest and its busiest tenants. The deliveries of all other tenants count towards the
 //     rest.
 //   - A tenant's fair share is accurate only within one priority level. Jobs of a higher priority come first, whatever

@@ -1,9 +1,11 @@
 package overview
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -88,6 +90,8 @@ func (f *fakeAgent) Latest(context.Context, string, int) ([]api.DeadLetter, erro
 	return []api.DeadLetter{{Seq: 9, Reason: "rejected"}}, nil
 }
 
+func (f *fakeAgent) VisitRetries(context.Context, config.Queue, func(int, string)) error { return nil }
+
 func (f *fakeAgent) count() int {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -96,17 +100,31 @@ func (f *fakeAgent) count() int {
 
 func queueOf(name string, keys ...api.KeyStat) *api.QueueStatus {
 	q := &api.QueueStatus{QueueSummary: api.QueueSummary{Name: name, Levels: 2}, Keys: keys, KeysTotal: len(keys), LevelStats: []api.LevelStat{{Priority: 0}, {Priority: 1}}}
+	q.Usage = &api.Usage{}
 	for _, k := range keys {
 		q.Waiting += k.Waiting
 	}
 	return q
 }
 
-func handed(queue, key string, level int, waited time.Duration, n int) (ds []delivery.Delivery) {
-	for range n {
-		ds = append(ds, delivery.Delivery{Message: &broker.Message{Queue: queue, Key: key, Level: level, Attempt: 1, EnqueuedAt: time.Now().Add(-waited)}})
+// handed returns the delivery of a job that has the weight 3.
+func handed(key string) []delivery.Delivery {
+	m := &broker.Message{Queue: "orders", Key: key}
+	m.Weight = 3000
+	return []delivery.Delivery{{Message: m}}
+}
+
+// started returns a copy of the status in which the leader has counted n more deliveries of a listed tenant.
+func started(before *api.QueueStatus, key string, level int, waited time.Duration, n uint64) *api.QueueStatus {
+	q := *before
+	q.Keys, q.LevelStats = slices.Clone(q.Keys), slices.Clone(q.LevelStats)
+	tenant := &q.Keys[slices.IndexFunc(q.Keys, func(k api.KeyStat) bool { return k.Key == key })]
+	for _, counter := range []**api.Usage{&q.Usage, &q.LevelStats[level].Usage, &tenant.Usage} {
+		u := *cmp.Or(*counter, &api.Usage{})
+		u.Started, u.WaitSeconds, u.PeakWaitSeconds = u.Started+n, u.WaitSeconds+float64(n)*waited.Seconds(), waited.Seconds()
+		*counter = &u
 	}
-	return ds
+	return &q
 }
 
 // freshOverview returns an overview that is newer than those before it.
@@ -123,20 +141,21 @@ func freshOverview(t *testing.T, w *Watcher) *api.Overview {
 // While nobody looks, nothing is asked, and after a while nothing is noted.
 func TestNobodyLooks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f, l := &fakeAgent{queues: []*api.QueueStatus{queueOf("orders")}}, &Ledger{}
+		f, l := &fakeAgent{queues: []*api.QueueStatus{queueOf("orders", api.KeyStat{Key: "a", Usage: &api.Usage{}})}}, &Ledger{}
 		w := NewWatcher(f, l)
 		defer w.Stop()
 		for range 2 {
-			l.Handed(handed("orders", "a", 0, 0, 3))
+			l.Handed(handed("a"))
 			if len(l.drain()) > 0 {
 				t.Fatal("deliveries are noted although nobody looks")
 			}
 			if q := freshOverview(t, w).Queues[0]; q.WindowSeconds != 0 {
 				t.Errorf("rates of the time before somebody looked: %+v", q)
 			}
-			l.Handed(handed("orders", "a", 0, 0, 3))
-			if got := freshOverview(t, w).Queues[0].Deliveries; got != 3 {
-				t.Errorf("%d deliveries, want 3", got)
+			l.Handed(handed("a"))
+			f.queues[0] = started(f.queues[0], "a", 0, 0, 3)
+			if q := freshOverview(t, w).Queues[0]; q.Deliveries != 3 || q.Tenants[0].Weight != 3 {
+				t.Errorf("%d deliveries with the weight %v, want 3 and 3", q.Deliveries, q.Tenants[0].Weight)
 			}
 			before := f.count()
 			time.Sleep(Linger + time.Second)
@@ -174,25 +193,16 @@ func TestAllSeeTheSame(t *testing.T) {
 
 func TestRatesAndWaits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		orders := queueOf("orders", api.KeyStat{Key: "flood", Waiting: 1000, InFlight: 2, Weight: 1}, api.KeyStat{Key: "a", Waiting: 1, Weight: 3})
+		orders := queueOf("orders", api.KeyStat{Key: "flood", Waiting: 1000, InFlight: 2, Weight: 1, Usage: &api.Usage{}},
+			api.KeyStat{Key: "a", Waiting: 1, Weight: 3, Usage: &api.Usage{}})
 		orders.Dead = 4
-		f, l := &fakeAgent{queues: []*api.QueueStatus{orders}, weights: map[string]float64{"a": 3}}, &Ledger{}
-		w := NewWatcher(f, l)
+		f := &fakeAgent{queues: []*api.QueueStatus{orders}, weights: map[string]float64{"a": 3}}
+		w := NewWatcher(f, &Ledger{})
 		defer w.Stop()
 		if q := freshOverview(t, w).Queues[0]; !q.Tenants[0].Noisy || q.WindowSeconds != 0 || q.Noisy.Tenants != 1 {
 			t.Errorf("the first overview: %+v", q)
 		}
-		l.Handed(handed("orders", "flood", 1, time.Second, 30))
-		l.Handed(handed("orders", "a", 0, 10*time.Millisecond, 10))
-		retried := handed("orders", "a", 0, time.Hour, 10)
-		for i := range retried {
-			if i%2 == 0 {
-				retried[i].Message.Attempt = 2
-			} else {
-				retried[i].Message.Snoozes = 1 // a snooze uses no attempt
-			}
-		}
-		l.Handed(retried)
+		f.queues[0] = started(started(orders, "flood", 1, time.Second, 30), "a", 0, 10*time.Millisecond, 20)
 		q := freshOverview(t, w).Queues[0]
 		if q.Deliveries != 50 || q.DeliveredPerSecond != 50/q.WindowSeconds {
 			t.Errorf("%d deliveries, %v per second in %v s", q.Deliveries, q.DeliveredPerSecond, q.WindowSeconds)
@@ -204,7 +214,7 @@ func TestRatesAndWaits(t *testing.T) {
 			t.Errorf("tenants %+v", q.Tenants)
 		}
 		if q.Quiet.LongestSeconds != 0.01 || q.Noisy.WaitedSeconds != 1 {
-			t.Errorf("quiet waited %v s, noisy %v s; a retry's backoff is no wait", q.Quiet.LongestSeconds, q.Noisy.WaitedSeconds)
+			t.Errorf("quiet waited %v s, noisy %v s", q.Quiet.LongestSeconds, q.Noisy.WaitedSeconds)
 		}
 		if q.Tenants[0].OldestAgeSeconds != 1 || q.Quiet.OldestAgeSeconds != 2 || q.Noisy.OldestAgeSeconds != 1 {
 			t.Errorf("ages: tenant %v, quiet %v, noisy %v", q.Tenants[0].OldestAgeSeconds, q.Quiet.OldestAgeSeconds, q.Noisy.OldestAgeSeconds)
@@ -354,12 +364,11 @@ func TestBounds(t *testing.T) {
 	})
 	var l Ledger
 	l.setEnabled(true)
-	for i := range maxCountedTenants + 500 {
-		l.Handed(handed("orders", fmt.Sprint(i), 0, 0, 1))
+	for i := range maxNotedTenants + 500 {
+		l.Handed(handed(fmt.Sprint(i)))
 	}
-	p := l.drain()["orders"]
-	if len(p.tenants) != maxCountedTenants || p.others.deliveries != 500 {
-		t.Errorf("%d tenants, %d others", len(p.tenants), p.others.deliveries)
+	if weights := l.drain()["orders"]; len(weights) != maxNotedTenants {
+		t.Errorf("%d tenants are noted", len(weights))
 	}
 }
 

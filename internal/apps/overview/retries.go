@@ -16,12 +16,6 @@ const (
 	refreshPerDelayed = 50 * time.Microsecond
 )
 
-// retrySource is an optional interface that a [Source] can implement to find the retries that frameworks have scheduled.
-type retrySource interface {
-	// VisitRetries calls visit with the priority level and the tenant of each retry among a queue's delayed jobs.
-	VisitRetries(ctx context.Context, def config.Queue, visit func(level int, key string)) error
-}
-
 // delayedRetries counts the retries among a queue's delayed jobs. The zero value has none.
 type delayedRetries struct {
 	byLevel    map[int]uint64
@@ -36,8 +30,7 @@ func (d *delayedRetries) refresh(ctx context.Context, source Source, def config.
 	for _, l := range q.LevelStats {
 		delayed += l.Delayed - l.Retrying
 	}
-	lister, ok := source.(retrySource)
-	if !ok || delayed == 0 || delayed > maxListedDelayed {
+	if delayed == 0 || delayed > maxListedDelayed {
 		*d = delayedRetries{}
 		return
 	}
@@ -45,7 +38,7 @@ func (d *delayedRetries) refresh(ctx context.Context, source Source, def config.
 		return
 	}
 	*d = delayedRetries{byLevel: map[int]uint64{}, byKey: map[string]uint64{}}
-	err := lister.VisitRetries(ctx, def, func(level int, key string) {
+	err := source.VisitRetries(ctx, def, func(level int, key string) {
 		d.byLevel[level]++
 		d.byKey[key]++
 	})

@@ -50,7 +50,7 @@ func (t tally) overview(all tally, window float64) api.TenantsOverview {
 	return api.TenantsOverview{
 		Tenants: t.tenants, Waiting: t.waiting, Deliveries: t.deliveries, PerSecond: ratio(float64(t.deliveries), window),
 		Share: ratio(float64(t.unsnoozed()), float64(all.unsnoozed())), Fair: ratio(t.weight, all.weight),
-		WaitedSeconds: ratio(t.waited.Seconds(), float64(t.waits)), LongestSeconds: t.longest.Seconds(), OldestAgeSeconds: -1,
+		WaitedSeconds: ratio(t.waited.Seconds(), float64(t.deliveries)), LongestSeconds: t.longest.Seconds(), OldestAgeSeconds: -1,
 		Work: t.work(all, window),
 	}
 }
@@ -58,7 +58,7 @@ func (t tally) overview(all tally, window float64) api.TenantsOverview {
 // sincePublish returns a copy of the tally in which each job's waiting time is measured from its publish. The times
 // then include earlier attempts and retry backoffs, so they show the whole delay that the tenant sees.
 func (t tally) sincePublish() tally {
-	t.waits, t.waited, t.longest = t.deliveries, t.aged, t.oldest
+	t.waited, t.longest = t.aged, t.oldest
 	return t
 }
 
@@ -134,8 +134,8 @@ func (t *trend) add(q *api.QueueOverview, status *api.QueueStatus, p *period, ro
 	for _, one := range all {
 		total.add(one.tally)
 	}
-	outsized := func(one tenant) bool { // an older leader has no counters, and local deliveries do not show shares
-		large := isNoisy[one.Key] && status.Usage != nil && !slices.Contains(hogs, one.Key) && one.waiting >= NoisyFrom
+	outsized := func(one tenant) bool {
+		large := isNoisy[one.Key] && !slices.Contains(hogs, one.Key) && one.waiting >= NoisyFrom
 		judged := p.at.Sub(since[one.Key]) >= Window || one.snoozedRecently() // a new flood has had no time to reach its share
 		return large && judged && one.belowShare(total, q.ShareBy)
 	}

@@ -30,7 +30,7 @@ func waitingTenant(key string, n uint64) api.KeyStat {
 }
 
 func deliveredStats(n uint64, each time.Duration) deliveryStats {
-	return deliveryStats{deliveries: n, waits: n, waited: time.Duration(n) * each, longest: each, weight: 1}
+	return deliveryStats{deliveries: n, waited: time.Duration(n) * each, longest: each, weight: 1}
 }
 
 func near(t *testing.T, what string, have, want float64) {

@@ -15,7 +15,7 @@ const (
 	// them takes at most a quarter of the time.
 	Interval   = 500 * time.Millisecond
 	idleFactor = 3
-	// Linger is how long the Ledger keeps counting deliveries after the last request to the Watcher.
+	// Linger is how long the Ledger keeps noting weights after the last request to the Watcher.
 	Linger = 2 * time.Minute
 
 	overviewTimeout = 8 * time.Second // for all queues together
@@ -40,6 +40,8 @@ type Source interface {
 	Oldest(ctx context.Context, queue, key string) (float64, error)
 	// Latest fetches at most the given number of a queue's most recent dead letters, the newest first.
 	Latest(ctx context.Context, queue string, most int) ([]api.DeadLetter, error)
+	// VisitRetries calls visit with the priority level and the tenant of each framework's retry among a queue's delayed jobs.
+	VisitRetries(ctx context.Context, def config.Queue, visit func(level int, key string)) error
 }
 
 // Sample is a snapshot of one queue's job counts, for the metrics.
@@ -138,7 +140,7 @@ func (w *Watcher) Samples() []Sample {
 }
 
 // acquire takes the Watcher's lock, or returns an error if ctx ends or the Watcher has stopped. It also keeps the
-// counting of deliveries switched on for the duration Linger from now. If the counting was off, the cached state is
+// ledger switched on for the duration Linger from now. If the ledger was off, the cached state is
 // outdated, and acquire discards it.
 func (w *Watcher) acquire(ctx context.Context) error {
 	select {
