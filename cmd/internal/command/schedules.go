@@ -79,10 +79,18 @@ func fetchSchedules(ctx context.Context, c *client.Client, queue string, q api.S
 }
 
 func printScheduleList(w io.Writer, list *api.ScheduleList) {
-	t := newTable(w, "TENANT", "NAME", "WHEN", "FROM", "NEXT", "LAST", "ERROR")
+	columns := []any{"TENANT", "NAME", "WHEN", "FROM", "NEXT", "LAST", "ERROR"}
+	if slices.ContainsFunc(list.Schedules, func(s api.Schedule) bool { return s.Paused != nil }) {
+		columns = append(columns, "STATE")
+	}
+	t := newTable(w, columns...)
 	for i := range list.Schedules {
 		s := &list.Schedules[i]
-		t.row(keyName(s.Key), s.Name, scheduleTimes(s), s.From, formatNextTick(s), formatTick(s.LastAt), cmp.Or(describeSchedulePause(s), describeSkip(s), firstLine(s.LastError)))
+		cells := []any{
+			keyName(s.Key), s.Name, scheduleTimes(s), s.From, formatNextTick(s), formatTick(s.LastAt),
+			cmp.Or(describeSkip(s), firstLine(s.LastError)), describeSchedulePause(s),
+		}
+		t.row(cells[:len(columns)]...)
 	}
 	t.flush()
 	if list.Next != "" {

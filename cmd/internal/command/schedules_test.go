@@ -55,6 +55,8 @@ func TestAScheduleIsPausedUntilItIsResumed(t *testing.T) {
 	s.mustRun(0, set...)
 	if list := s.mustRun(0, "schedules", "list", "default"); !strings.Contains(list, ": wrong & late") {
 		t.Errorf("the list does not show the pause: %s", list)
+	} else if header, row, _ := strings.Cut(list, "\n"); strings.Index(header, "STATE") != strings.LastIndex(row, "paused") {
+		t.Errorf("the pause is not in the column STATE:\n%s", list)
 	}
 	s.mustRun(0, "schedules", "resume", "default", "week/ly", "--key", "a&b")
 	if list := s.mustRun(0, "schedules", "list", "default"); strings.Contains(list, "paused") {
