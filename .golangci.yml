@@ -34,7 +34,7 @@ linters:
         schedulers:
           files: ["**/fairshare/*.go", "!$test"]
           list-mode: strict
-          allow: [cmp, strconv, strings, github.com/fairlead/fairlead/internal/heap]
+          allow: [cmp, strconv, strings, github.com/fairlead/fairlead/internal/base/heap]
         levels:
           files: ["**/priority/*.go", "!$test"]
           list-mode: strict
@@ -46,119 +46,133 @@ linters:
               desc: the file knows nothing of NATS
             - pkg: github.com/fairlead/fairlead/agent
               desc: the agent imports config, not the other way round
-        # The layers of agent/, as DESIGN.md draws them. A package imports only from its own layer and those below it.
+        # The layers, as DESIGN.md draws them. A package imports only from its own layer and those below it.
         layer-1-basics:
-          files: ["**/agent/api/*.go", "**/agent/broker/names/*.go", "**/agent/broker/logthrottle/*.go", "**/agent/payload/*.go", "**/agent/jsonfield/*.go", "**/agent/loop/*.go", "**/agent/tcp/*.go", "!$test"]
-          list-mode: lax
-          allow:
-            - github.com/fairlead/fairlead/agent/api$
-            - github.com/fairlead/fairlead/agent/broker/names$
+          files: ["${base-path}/internal/base/**", "${base-path}/agent/api/*.go", "${base-path}/config/*.go", "${base-path}/fairshare/*.go", "${base-path}/priority/*.go", "!$test"]
           deny:
-            - {pkg: "github.com/fairlead/fairlead/agent", desc: layer 1 imports nothing from the layers above it}
-            - {pkg: "github.com/fairlead/fairlead/leases", desc: layer 1 imports nothing from the layers above it}
+            - {pkg: "github.com/fairlead/fairlead/internal/core/", desc: that is a higher layer}
+            - {pkg: "github.com/fairlead/fairlead/internal/leader", desc: that is a higher layer}
+            - {pkg: "github.com/fairlead/fairlead/internal/nats/", desc: that is a higher layer}
+            - {pkg: "github.com/fairlead/fairlead/internal/records/", desc: that is a higher layer}
+            - {pkg: "github.com/fairlead/fairlead/leases", desc: that is a higher layer}
+            - {pkg: "github.com/fairlead/fairlead/internal/broker", desc: that is a higher layer}
+            - {pkg: "github.com/fairlead/fairlead/internal/apps/", desc: that is a higher layer}
+            - {pkg: "github.com/fairlead/fairlead/internal/service/", desc: that is a higher layer}
+            - {pkg: "github.com/fairlead/fairlead/agent$", desc: that is a higher layer}
         layer-2-decisions:
-          files: ["**/agent/queue/*.go", "**/agent/journal/*.go", "**/agent/internal/core/**", "!$test"]
+          files: ["${base-path}/internal/core/**", "!$test"]
+          deny:
+            - {pkg: "github.com/fairlead/fairlead/internal/leader", desc: that is a higher layer}
+            - {pkg: "github.com/fairlead/fairlead/internal/nats/", desc: that is a higher layer}
+            - {pkg: "github.com/fairlead/fairlead/internal/records/", desc: that is a higher layer}
+            - {pkg: "github.com/fairlead/fairlead/leases", desc: that is a higher layer}
+            - {pkg: "github.com/fairlead/fairlead/internal/broker", desc: that is a higher layer}
+            - {pkg: "github.com/fairlead/fairlead/internal/apps/", desc: that is a higher layer}
+            - {pkg: "github.com/fairlead/fairlead/internal/service/", desc: that is a higher layer}
+            - {pkg: "github.com/fairlead/fairlead/agent$", desc: that is a higher layer}
+        layer-3-protocol:
+          files: ["${base-path}/internal/leader/**", "!$test"]
+          deny:
+            - {pkg: "github.com/fairlead/fairlead/internal/nats/", desc: that is a higher layer}
+            - {pkg: "github.com/fairlead/fairlead/internal/records/", desc: that is a higher layer}
+            - {pkg: "github.com/fairlead/fairlead/leases", desc: that is a higher layer}
+            - {pkg: "github.com/fairlead/fairlead/internal/broker", desc: that is a higher layer}
+            - {pkg: "github.com/fairlead/fairlead/internal/apps/", desc: that is a higher layer}
+            - {pkg: "github.com/fairlead/fairlead/internal/service/", desc: that is a higher layer}
+            - {pkg: "github.com/fairlead/fairlead/agent$", desc: that is a higher layer}
+        layer-4-streams:
+          files: ["${base-path}/internal/nats/**", "!$test"]
+          deny:
+            - {pkg: "github.com/fairlead/fairlead/internal/records/", desc: that is a higher layer}
+            - {pkg: "github.com/fairlead/fairlead/leases", desc: that is a higher layer}
+            - {pkg: "github.com/fairlead/fairlead/internal/broker", desc: that is a higher layer}
+            - {pkg: "github.com/fairlead/fairlead/internal/apps/", desc: that is a higher layer}
+            - {pkg: "github.com/fairlead/fairlead/internal/service/", desc: that is a higher layer}
+            - {pkg: "github.com/fairlead/fairlead/agent$", desc: that is a higher layer}
+        layer-5-records:
+          files: ["${base-path}/internal/records/**", "${base-path}/leases/*.go", "!$test"]
+          deny:
+            - {pkg: "github.com/fairlead/fairlead/internal/broker", desc: that is a higher layer}
+            - {pkg: "github.com/fairlead/fairlead/internal/apps/", desc: that is a higher layer}
+            - {pkg: "github.com/fairlead/fairlead/internal/service/", desc: that is a higher layer}
+            - {pkg: "github.com/fairlead/fairlead/agent$", desc: that is a higher layer}
+        layer-6-connection:
+          files: ["${base-path}/internal/broker/**", "!$test"]
+          deny:
+            - {pkg: "github.com/fairlead/fairlead/internal/apps/", desc: that is a higher layer}
+            - {pkg: "github.com/fairlead/fairlead/internal/service/", desc: that is a higher layer}
+            - {pkg: "github.com/fairlead/fairlead/agent$", desc: that is a higher layer}
+        layer-7-apps:
+          files: ["${base-path}/internal/apps/**", "!$test"]
+          deny:
+            - {pkg: "github.com/fairlead/fairlead/internal/service/", desc: that is a higher layer}
+            - {pkg: "github.com/fairlead/fairlead/agent$", desc: that is a higher layer}
+        layer-8-services:
+          files: ["${base-path}/internal/service/**", "!$test"]
+          deny:
+            - {pkg: "github.com/fairlead/fairlead/agent$", desc: that is a higher layer}
+        layer-2-and-3-libraries:
+          files: ["${base-path}/internal/core/**", "${base-path}/internal/leader/**", "!$test"]
           list-mode: strict
           allow:
+            - $gostd
+            - github.com/fairlead/fairlead/agent/api$
+            - github.com/fairlead/fairlead/config$
+            - github.com/fairlead/fairlead/fairshare$
+            - github.com/fairlead/fairlead/priority$
+            - github.com/fairlead/fairlead/internal/core/
+            - github.com/fairlead/fairlead/internal/leader
+            - github.com/fairlead/fairlead/internal/base/fastjson$
+            - github.com/fairlead/fairlead/internal/base/heap$
+            - github.com/fairlead/fairlead/internal/base/names$
+            - github.com/fairlead/fairlead/internal/base/loop$
             - github.com/go-json-experiment/json/jsontext
-            - github.com/fairlead/fairlead/internal/fastjson
-            - $gostd
-            - github.com/fairlead/fairlead/agent/api$
-            - github.com/fairlead/fairlead/agent/broker/names$
-            - github.com/fairlead/fairlead/config$
-            - github.com/fairlead/fairlead/fairshare$
-            - github.com/fairlead/fairlead/priority$
-            - github.com/fairlead/fairlead/agent/queue$
-            - github.com/fairlead/fairlead/agent/journal$
-            - github.com/fairlead/fairlead/agent/internal/core/
-            - github.com/fairlead/fairlead/internal/heap$
-            - github.com/netresearch/go-cron
-        layer-3-leader:
-          files: ["**/agent/leader/*.go", "**/agent/internal/member/**", "!$test"]
-          list-mode: strict
-          allow:
-            - $gostd
-            - github.com/fairlead/fairlead/agent/api$
-            - github.com/fairlead/fairlead/agent/broker/names$
-            - github.com/fairlead/fairlead/config$
-            - github.com/fairlead/fairlead/fairshare$
-            - github.com/fairlead/fairlead/priority$
-            - github.com/fairlead/fairlead/agent/queue$
-            - github.com/fairlead/fairlead/agent/journal$
-            - github.com/fairlead/fairlead/agent/internal/core/
-            - github.com/fairlead/fairlead/internal/heap$
-            - github.com/netresearch/go-cron
-            - github.com/fairlead/fairlead/agent/leader$
-            - github.com/fairlead/fairlead/agent/internal/member/
-            - github.com/fairlead/fairlead/agent/loop$
             - github.com/hashicorp/go-hclog
+            - github.com/netresearch/go-cron
+        layer-2-no-loop-or-log:
+          files: ["${base-path}/internal/core/**", "!$test"]
+          deny:
+            - {pkg: "github.com/fairlead/fairlead/internal/base/loop", desc: decisions are values}
+            - {pkg: "github.com/hashicorp/go-hclog", desc: decisions are values}
         layer-2-and-3-no-io:
-          files: ["**/agent/queue/*.go", "**/agent/journal/*.go", "**/agent/internal/core/**", "**/agent/leader/*.go", "**/agent/internal/member/**", "!$test"]
+          files: ["${base-path}/internal/core/**", "${base-path}/internal/leader/**", "!$test"]
           deny:
             - {pkg: "net", desc: decisions do no I/O}
             - {pkg: "os", desc: decisions do no I/O}
         layer-2-and-3-one-goroutine:
-          files: ["**/agent/queue/*.go", "**/agent/journal/*.go", "**/agent/internal/core/**", "**/agent/leader/*.go", "!**/agent/leader/seat.go", "!$test"]
+          files: ["${base-path}/internal/core/**", "${base-path}/internal/leader/*.go", "!${base-path}/internal/core/backuphold/*.go", "!${base-path}/internal/leader/seat.go", "!${base-path}/internal/leader/agentwide.go", "!$test"]
           deny:
-            - {pkg: "sync", desc: one goroutine makes all decisions without locks}
-            - {pkg: "context", desc: decisions never wait}
-        layer-4-streams:
-          files: ["**/agent/broker/*/**", "!$test"]
-          deny:
-            - {pkg: "github.com/fairlead/fairlead/agent/internal/nats", desc: layer 4 never imports layer 5}
-            - {pkg: "github.com/fairlead/fairlead/agent/internal/backup", desc: layer 4 never imports layer 5}
-            - {pkg: "github.com/fairlead/fairlead/agent/group", desc: layer 4 never imports layer 5}
-            - {pkg: "github.com/fairlead/fairlead/agent/controls", desc: layer 4 never imports layer 5}
-            - {pkg: "github.com/fairlead/fairlead/agent/schedules", desc: layer 4 never imports layer 5}
-            - {pkg: "github.com/fairlead/fairlead/leases", desc: layer 4 never imports layer 5}
-        layer-4-and-5-below-the-broker:
-          files: ["**/agent/broker/*/**", "**/agent/internal/nats/**", "**/agent/internal/backup/*.go", "**/agent/group/*.go", "**/agent/controls/*.go", "**/agent/schedules/*.go", "${base-path}/leases/*.go", "!$test"]
-          deny:
-            - {pkg: "github.com/fairlead/fairlead/agent/broker$", desc: the broker is built from layers 4 and 5}
-        layer-4-to-6-below-the-api:
-          files: ["**/agent/broker/**", "**/agent/internal/nats/**", "**/agent/internal/backup/*.go", "**/agent/group/*.go", "**/agent/controls/*.go", "**/agent/schedules/*.go", "${base-path}/leases/*.go", "!$test"]
-          deny:
-            - {pkg: "github.com/fairlead/fairlead/agent/socket", desc: layers 4 to 6 never import layer 7}
-            - {pkg: "github.com/fairlead/fairlead/agent/capsule", desc: layers 4 to 6 never import layer 7}
-            - {pkg: "github.com/fairlead/fairlead/agent/delivery", desc: layers 4 to 6 never import layer 7}
-            - {pkg: "github.com/fairlead/fairlead/agent/metrics", desc: layers 4 to 6 never import layer 7}
-            - {pkg: "github.com/fairlead/fairlead/agent/overview", desc: layers 4 to 6 never import layer 7}
-            - {pkg: "github.com/fairlead/fairlead/agent/tracing", desc: layers 4 to 6 never import layer 7}
-            - {pkg: "github.com/fairlead/fairlead/agent/dashboard", desc: layers 4 to 6 never import layer 7}
+            - {pkg: "sync", desc: one goroutine makes all decisions without locks or waits}
+            - {pkg: "context", desc: one goroutine makes all decisions without locks or waits}
         only-layer-4-to-6-use-nats:
-          files: ["**/agent/**", "!**/agent/broker/**", "!**/agent/internal/nats/**", "!**/agent/internal/backup/*.go", "!$test"]
+          files: ["${base-path}/agent/**", "${base-path}/internal/base/**", "${base-path}/internal/apps/**", "${base-path}/internal/service/**", "${base-path}/internal/records/{controls,group}/*.go", "!$test"]
           deny:
             - {pkg: "github.com/nats-io", desc: only layers 4 to 6 talk to NATS}
-        only-the-agent-uses-services:
-          files: ["**/agent/*/**", "!**/agent/internal/service/**", "!$test"]
-          deny:
-            - {pkg: "github.com/fairlead/fairlead/agent/internal/service", desc: only package agent and other services import a service}
-        nothing-imports-the-agent:
-          files: ["**/agent/*/**", "!$test"]
-          deny:
-            - {pkg: "github.com/fairlead/fairlead/agent$", desc: package agent only connects the parts}
         services-below-admin:
-          files: ["**/agent/internal/service/**", "!**/agent/internal/service/admin/**", "!$test"]
+          files: ["${base-path}/internal/service/**", "!${base-path}/internal/service/admin/**", "!${base-path}/internal/service/repair/**", "!$test"]
           deny:
-            - {pkg: "github.com/fairlead/fairlead/agent/internal/service/admin", desc: admin is the topmost service}
+            - {pkg: "github.com/fairlead/fairlead/internal/service/admin", desc: admin is the topmost service}
+            - {pkg: "github.com/fairlead/fairlead/internal/service/repair", desc: admin is the topmost service}
         services-below-status:
-          files: ["**/agent/internal/service/{provision,cron,events,steps,node,apierror,problems}/**", "!$test"]
+          files: ["${base-path}/internal/service/{provision,witness,cron,events,steps,node,apierror}/**", "!$test"]
           deny:
-            - {pkg: "github.com/fairlead/fairlead/agent/internal/service/status", desc: status reads the other services}
+            - {pkg: "github.com/fairlead/fairlead/internal/service/status", desc: status reads the other services}
         services-node:
-          files: ["**/agent/internal/service/{node,apierror,problems}/**", "!$test"]
+          files: ["${base-path}/internal/service/{node,apierror}/**", "!$test"]
           deny:
-            - {pkg: "github.com/fairlead/fairlead/agent/internal/service/provision", desc: node is the lowest service and calls the others through hooks}
-            - {pkg: "github.com/fairlead/fairlead/agent/internal/service/cron", desc: node is the lowest service and calls the others through hooks}
-            - {pkg: "github.com/fairlead/fairlead/agent/internal/service/events", desc: node is the lowest service and calls the others through hooks}
-            - {pkg: "github.com/fairlead/fairlead/agent/internal/service/steps", desc: node is the lowest service and calls the others through hooks}
+            - {pkg: "github.com/fairlead/fairlead/internal/service/provision", desc: node is the lowest service and calls the others through hooks}
+            - {pkg: "github.com/fairlead/fairlead/internal/service/cron", desc: node is the lowest service and calls the others through hooks}
+            - {pkg: "github.com/fairlead/fairlead/internal/service/events", desc: node is the lowest service and calls the others through hooks}
+            - {pkg: "github.com/fairlead/fairlead/internal/service/steps", desc: node is the lowest service and calls the others through hooks}
         parts:
-          files: ["**/agent/broker/*.go", "**/agent/broker/*/*.go", "**/agent/capsule/*.go", "**/agent/delivery/*.go", "**/agent/group/*.go", "**/agent/socket/*.go", "**/client/*.go", "!$test"]
+          files: ["${base-path}/agent/**", "${base-path}/internal/**", "${base-path}/client/*.go", "!$test"]
           deny:
-            - pkg: github.com/fairlead/fairlead/cmd
-              desc: commands import parts, not the other way round
-            - pkg: github.com/spf13/cobra
-              desc: the command line belongs into cmd
+            - {pkg: "github.com/fairlead/fairlead/cmd", desc: the command line imports the parts}
+            - {pkg: "github.com/spf13/cobra", desc: the command line imports the parts}
+        test-support:
+          files: ["${base-path}/agent/**", "${base-path}/cmd/**", "${base-path}/internal/**", "${base-path}/client/*.go", "!${base-path}/internal/testkit/**", "!$test"]
+          deny:
+            - {pkg: "github.com/fairlead/fairlead/internal/testkit/", desc: only tests import their support}
     forbidigo:
       analyze-types: true
       forbid:
@@ -174,10 +188,10 @@ linters:
     generated: lax
     rules:
       # Only the pure parts are kept from clocks and random numbers.
-      - path-except: (^fairshare/|^priority/|^leases/(action|machine|peers|record|view)\.go|^agent/(journal|queue)/|^agent/internal/core/|^agent/leader/)
+      - path-except: (^fairshare/|^priority/|^leases/(action|machine|peers|record|view)\.go|^internal/(core|leader)/)
         linters: [forbidigo]
         text: pure packages
-      - path: ^agent/leader/seat\.go
+      - path: ^internal/leader/seat\.go
         linters: [forbidigo]
         text: pure packages
       - path: _test\.go

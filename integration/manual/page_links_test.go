@@ -89,7 +89,7 @@ func TestForbiddenLinks(t *testing.T) {
 		forbidden  bool
 	}{
 		{"docs/nats.md", "../DESIGN.md#further-notes", true},
-		{"docs/nats.md", "../agent/queue/doc.go", true},
+		{"docs/nats.md", "../internal/core/queue/doc.go", true},
 		{"docs/nats.md", repositoryURL + "clients/DESIGN.md", true},
 		{"README.md", "DESIGN.md", true},
 		{"docs/nats.md", "backup.md", false},

@@ -81,6 +81,31 @@ func (s *Seat) Do(ctx context.Context, d Do) (*Answer, error) {
 	}
 }
 
+// CheckLeader finds out whether this agent can work with the queue's leader. The error wraps [ErrLeaderTooOld] if it
+// cannot, and is [ErrNoAnswer] if the leader is not ready to tell yet. It is nil if the queue has no leader, or if that
+// leader stays silent until ctx ends.
+func (s *Seat) CheckLeader(ctx context.Context) error {
+	result := make(chan error, 1)
+	s.Post(func(m *Member) {
+		m.sendHeartbeatThen(func(a *Answer) {
+			switch {
+			case a == nil || isSupported(a.Abilities):
+				result <- nil
+			case a.State == Wait:
+				result <- ErrNoAnswer
+			default:
+				result <- leaderTooOld(a.Leader)
+			}
+		})
+	})
+	select {
+	case err := <-result:
+		return err
+	case <-ctx.Done():
+		return nil
+	}
+}
+
 // Position is one agent's local view of a queue: which agent leads it, and how healthy it is.
 type Position struct {
 	Leader      string    // the id of the leading agent; "" if there is none

@@ -1,9 +1,11 @@
-// This file says how far ahead a job can be put off. The clients in other languages each have a copy of both
-// limits, which the conformance tests check.
-
 package parse
 
-import "time"
+import (
+	"time"
+)
+
+// This file says how far ahead a job can be put off. The clients in other languages each have a copy of both
+// limits, which the conformance tests check.
 
 const (
 	// Horizon limits delays, start times, TTLs, snoozes, sleeps and waits for signals. It covers any ten years of the

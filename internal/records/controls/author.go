@@ -1,9 +1,11 @@
-// This file passes the author of an operator's change through a request's context, from the dashboard or the admin
-// socket to the code that logs and stores the change.
-
 package controls
 
-import "context"
+import (
+	"context"
+)
+
+// This file passes the author of an operator's change through a request's context, from the dashboard or the admin
+// socket to the code that logs and stores the change.
 
 // Author says who asked for a change, and why. Each field is empty if it is unknown.
 type Author struct {

@@ -12,6 +12,17 @@ import (
 	"github.com/fairlead/fairlead/internal/nats/streams"
 )
 
+// This file tells operators which data of each queue a power cut can lose.
+//
+// It guarantees this:
+//
+//   - A report describes the stream and not the queue's definition, because an operator may have created or changed the
+//     stream.
+//
+// Its limits:
+//
+//   - A measurement shows only one server, so the risk of a cluster is reported as unknown unless that server fails it.
+
 // durabilityMonitor caches the storage settings and replica health of each queue's stream. It is safe for concurrent use.
 type durabilityMonitor struct {
 	inspect func(ctx context.Context, queue string) (broker.Storage, error)

@@ -7,6 +7,17 @@ import (
 	"github.com/fairlead/fairlead/internal/base/tcp"
 )
 
+// This file answers the requests of orchestrators and monitoring systems.
+//
+// It guarantees this:
+//
+//   - No request changes anything.
+//   - /livez depends neither on NATS nor on the agent's locks, so an outage does not get the agent restarted.
+//
+// Its limits:
+//
+//   - The address has no authentication. [ProbeBounds] only limit what its clients can use.
+
 // ProbeBounds limits the connections, header size and request times of the probe server, which has no authentication.
 var ProbeBounds = tcp.Bounds{Connections: 64, HeaderBytes: 8 << 10, Request: 5 * time.Second, Answer: 30 * time.Second, Idle: 15 * time.Second}
 

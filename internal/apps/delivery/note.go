@@ -1,8 +1,3 @@
-// This file defines the note in which a stopping agent tells the next one on its socket what it leaves behind.
-//
-// The note is a file, because it must also work while NATS is stuck or full. Without it, the next agent starts as it does
-// after a crash.
-
 package delivery
 
 import (
@@ -10,6 +5,11 @@ import (
 
 	"github.com/fairlead/fairlead/internal/core/wal"
 )
+
+// This file defines the note in which a stopping agent tells the next one on its socket what it leaves behind.
+//
+// The note is a file, because it must also work while NATS is stuck or full. Without it, the next agent starts as it does
+// after a crash.
 
 // Note lists the deliveries that an agent has left with their workers, and the decisions that it could not store.
 type Note struct {

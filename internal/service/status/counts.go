@@ -8,6 +8,22 @@ import (
 	"github.com/fairlead/fairlead/internal/core/queue"
 )
 
+// This file converts the job counts of a queue's leader into the status that operators see.
+//
+// The leader counts the jobs that are in the queue. Delayed jobs stay in a separate stream until they are due, so they
+// are counted separately and added to each priority level.
+//
+// It guarantees this:
+//
+//   - A status has the levels of the definition that the caller passes, even if the leader uses another definition.
+//     Every job is counted once.
+//   - Delayed includes the jobs that wait for a retry, and Retrying is the number of those jobs.
+//
+// Its limits:
+//
+//   - The two counts are not taken at the same moment. A job that becomes due between them can be missed, or counted
+//     twice.
+
 // statusOf builds a queue's status from the leader's job counts n and the counts of delayed jobs. delayed must have one
 // entry for each priority level of def.
 //

@@ -11,6 +11,19 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
+// This file collects the reasons why queues cannot serve. Any part of the agent reports to one [ProblemBoard]; status, the list of
+// queues, the log and the metric fairlead_queue_problem all read from it.
+//
+// It guarantees this:
+//
+//   - A problem is logged when it begins, once a minute while it is reported again, and when it ends. A retry loop can therefore
+//     report every failure.
+//   - A problem stays on the board until its reporter clears it.
+//
+// Its limits:
+//
+//   - A board belongs to one agent. Other agents see a leader's problem only as its effect, such as a queue without a leader.
+
 // AllQueues is passed instead of a queue name to report a problem that affects every queue of the agent.
 const AllQueues = ""
 

@@ -1,5 +1,3 @@
-// This file compares the versions that NATS servers announce. An unknown version counts as a new one.
-
 package wire
 
 import (
@@ -7,6 +5,8 @@ import (
 	"slices"
 	"strings"
 )
+
+// This file compares the versions that NATS servers announce. An unknown version counts as a new one.
 
 // IsOlderVersion reports whether the first version is older than the second. It compares the three numbers of a version such
 // as 2.14.10, and ignores any suffix. It returns false if the first version does not have that form.

@@ -19,6 +19,20 @@ import (
 	"github.com/fairlead/fairlead/leases"
 )
 
+// This file lets an agent's capsules compete for the leases of queues that have a single active consumer.
+// Package leases decides who holds a lease, and this file passes each decision on to the capsule. A lease epoch
+// ([broker.Tenure]) is one uninterrupted period in which a capsule holds the lease.
+//
+// It guarantees this:
+//
+//   - When a lease epoch ends, the capsule stops taking jobs before the epoch's deliveries are revoked, so it receives
+//     no job in between.
+//   - A candidate that is created after its capsule asked for the lease also asks for it.
+//
+// Its limits:
+//
+//   - A lease that cannot be released stays in the bucket, and other candidates wait until it expires.
+
 const (
 	// leasePrefix, followed by a queue's name, is the key of that queue's lease in the coordination bucket.
 	leasePrefix = "lease."

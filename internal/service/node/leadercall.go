@@ -10,6 +10,20 @@ import (
 	"github.com/fairlead/fairlead/internal/leader"
 )
 
+// This file sends requests to a queue's leader, and retries them during a failover.
+//
+// A request whose answer was lost may have been executed. Retrying it is safe, but the second answer does not count the
+// jobs that the first request changed. Callers that report a count use [TrackLostAnswers] to detect this.
+//
+// It guarantees this:
+//
+//   - [Ask] returns within four seconds.
+//   - [Purge] returns the number of removed jobs even after an error.
+//
+// Its limits:
+//
+//   - A request can be executed more than once.
+
 const (
 	// failoverTime is how long a change of leader may take.
 	failoverTime = 4 * time.Second
