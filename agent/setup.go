@@ -33,7 +33,10 @@ func connectOnce(ctx context.Context, cfg *config.Config, log hclog.Logger, runn
 	began := time.Now()
 	connectCtx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
-	client, err := broker.Connect(connectCtx, broker.Options{NATS: server, Bucket: cfg.Coordination.Bucket, Agent: cfg.Agent.ID, Queues: cfg.Queues, Logger: log, InProcess: running})
+	client, err := broker.Connect(connectCtx, broker.Options{
+		NATS: server, Bucket: cfg.Coordination.Bucket, Agent: cfg.Agent.ID, Queues: cfg.Queues, Logger: log, InProcess: running,
+		Streams: streams.Mode{Follows: !cfg.Coordination.Lead},
+	})
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrBroker, err)
 	}
@@ -161,7 +164,6 @@ func Check(ctx context.Context, cfg *config.Config) (problems, warnings []string
 		warnings = append(warnings, safeguards...)
 		warnings = append(warnings, `this NATS user has the permissions for "fairlead setup", and only those were checked: an agent cannot run as this user`)
 	} else {
-		client.Streams.Follows = !cfg.Coordination.Lead
 		problems = client.CheckAccess(ctx, cfg.Queues)
 		if _, err := checkSyncs(ctx, client, cfg, false); err != nil {
 			problems = append(problems, err.Error())

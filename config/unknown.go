@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/fairlead/fairlead/internal/base/spelling"
+	"github.com/agnivade/levenshtein"
 )
 
 // foreignNames maps the setting names of other queue systems to Fairlead's settings, for "did you mean" hints. The
@@ -107,7 +107,7 @@ func suggest(word string, known []string) string {
 	best, least := "", 4
 	for _, k := range known {
 		name := fold(k[strings.LastIndexByte(k, '.')+1:])
-		distance := spelling.Distance(word, name)
+		distance := levenshtein.ComputeDistance(word, name)
 		if distance > min(2, (len(name)-1)/3) { // short names allow fewer edits
 			if len(word) < 4 || strings.Contains(k, ".") || !strings.Contains(name, word) && (len(name) < 3 || !strings.Contains(word, name)) {
 				continue

@@ -17,9 +17,12 @@ import (
 // longer holds the lease, but other candidates may have to wait for the TTL.
 var ErrNotReleased = errors.New("leases: stopped without a confirmed release")
 
-// Bucket is the part of the coordination bucket that a [Runner] uses. [bucket.Bucket] implements it.
+// Entry is a record of the coordination bucket. Its fields are Key, Value, Revision and Deleted.
+type Entry = bucket.Entry
+
+// Bucket is the part of the coordination bucket that a [Runner] uses.
 type Bucket interface {
-	Read(ctx context.Context, key string) (bucket.Entry, error)
+	Read(ctx context.Context, key string) (Entry, error)
 	Swap(ctx context.Context, key string, value []byte, revision uint64) (uint64, error)
 }
 
@@ -113,7 +116,7 @@ func (r *Runner) Held() (fence uint64, until time.Time) {
 func (r *Runner) Status() Status { return *r.status.Load() }
 
 // Watched passes the runner an update of the lease record from the bucket's watch.
-func (r *Runner) Watched(e bucket.Entry) {
+func (r *Runner) Watched(e Entry) {
 	r.Tell(func(m *Machine, now time.Time) { m.Stored(now, 0, decodeEntry(e)) })
 }
 
@@ -173,4 +176,4 @@ func (r *Runner) read(number uint64) {
 	r.Tell(func(m *Machine, now time.Time) { m.ReadDone(now, number, decodeEntry(e), err) })
 }
 
-func decodeEntry(e bucket.Entry) Seen { return Seen{e.Revision, decode(e.Value)} }
+func decodeEntry(e Entry) Seen { return Seen{e.Revision, decode(e.Value)} }

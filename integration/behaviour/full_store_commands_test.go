@@ -81,5 +81,5 @@ func freeRoomInAFullNATS(t *testing.T, server *harness.NATSServer) {
 	if c := q.Controls; !q.Paused || q.Waiting+q.InFlight+q.Delayed+q.Dead > 0 || len(c.PausedKeys)+len(c.PausedKinds)+len(c.Weights) > 0 {
 		t.Errorf("the queue ends as %+v with %+v", q.QueueSummary, c)
 	}
-	harness.WantText(t, strings.Join(server.Subjects("KV_fairlead"), " "), "kindpause.jobs.") // the marker for older agents
+	harness.WantText(t, strings.Join(server.Subjects("KV_fairlead"), " "), "kindpause.jobs.") // the record of the resume was written in the end
 }

@@ -19,7 +19,6 @@ import (
 	"github.com/fairlead/fairlead/internal/base/logthrottle"
 	"github.com/fairlead/fairlead/internal/base/loop"
 	"github.com/fairlead/fairlead/internal/base/names"
-	"github.com/fairlead/fairlead/internal/leader"
 	"github.com/fairlead/fairlead/internal/nats/bucket"
 	"github.com/fairlead/fairlead/internal/nats/counters"
 	"github.com/fairlead/fairlead/internal/nats/credentials"
@@ -53,6 +52,8 @@ type Options struct {
 	// InProcess connects to a server in this process instead of dialing NATS.URLs. Tests in virtual time need it. It may be nil,
 	// and an embedded server takes precedence.
 	InProcess nats.InProcessConnProvider
+	Streams   streams.Mode
+	Hooks
 }
 
 // Client is one agent's connection to NATS, either to an external server or to the server embedded in the agent's
@@ -64,19 +65,7 @@ type Client struct {
 	Delays  *delays.Delays
 	Jobs    *finder.Finder
 	Topics  *topics.Hub
-
-	// Room asks a queue's leader to free capacity for a publish. It must not block. It calls done with nil if the
-	// leader does not respond. Set Room before the first publish.
-	Room func(queue string, r leader.Room, done func(*leader.Answer))
-	// Agents returns the number of live agents, among which the credits of [Shares] are divided. Set it before the first
-	// publish, or leave it nil for one agent.
-	Agents func() int
-	// Refusal returns an error while an external server must not get new jobs. It must not block. Set it before the first
-	// publish, or leave it nil.
-	Refusal func() error
-	// Lead sends a request to a queue's leader, and waits for the response. If the queue has no leader, it waits a few
-	// seconds for one. Set Lead before the first publish.
-	Lead func(ctx context.Context, queue string, d leader.Do) (*leader.Answer, error)
+	Hooks
 
 	names             names.Names
 	log               hclog.Logger
@@ -122,7 +111,7 @@ func Connect(ctx context.Context, o Options) (*Client, error) {
 	c := &Client{
 		stepReads: stepstore.NewReads(), describeReads: make(chan struct{}, maxDescribeReads),
 		names: names.New(o.NATS.Prefix, o.Bucket), log: o.Logger, throttled: logthrottle.New(o.Logger), counters: o.Counters,
-		agent: o.Agent, boot: rand.Text()[:16], ready: make(chan struct{}), connClosed: make(chan struct{}, 1),
+		Hooks: o.withDefaults(), agent: o.Agent, boot: rand.Text()[:16], ready: make(chan struct{}), connClosed: make(chan struct{}, 1),
 	}
 	if c.counters == nil {
 		c.counters = new(counters.Counters)
@@ -166,7 +155,7 @@ func Connect(ctx context.Context, o Options) (*Client, error) {
 func (c *Client) init(nc *nats.Conn, o Options) (err error) {
 	defer close(c.ready)
 	c.SetQueues(o.Queues)
-	c.wire, err = wire.NewInDomain(nc, names.Domain(o.NATS.Domain), func(dir rights.Direction, subject string) rights.Permission {
+	c.wire, err = wire.New(nc, names.Domain(o.NATS.Domain), func(dir rights.Direction, subject string) rights.Permission {
 		return rights.Wanted(c.names, *c.queues.Load(), dir, subject)
 	})
 	if err != nil {
@@ -174,14 +163,16 @@ func (c *Client) init(nc *nats.Conn, o Options) (err error) {
 	}
 	if c.server != nil {
 		c.wire.Purgeable = c.server.Purgeable
+		c.server.OnStuck(c.Stuck)
 	}
 	c.bucket = bucket.New(c.wire, c.names.Bucket(), c.log)
 	c.Notify(c.bucket.Connection)
 	c.Streams = streams.New(c.wire, c.names, c.log)
+	c.Streams.Mode = o.Streams
 	c.Streams.Expect(o.Queues)
 	c.Dead = &deadletters.Letters{Wire: c.wire, Names: c.names, Counters: c.counters, Agent: c.agent, Enter: c.enterDeadLetter, Warn: c.throttled.Warn}
 	c.Dead.PassSteps = c.passSteps
-	c.Delays = &delays.Delays{Wire: c.wire, Names: c.names, Counters: c.counters, Enter: c.enter, Ask: c.askDecision, Warn: c.throttled.Warn}
+	c.Delays = &delays.Delays{Wire: c.wire, Names: c.names, Counters: c.counters, Enter: c.enter, Ask: c.askDecision, BackupHold: c.BackupHold, Warn: c.throttled.Warn}
 	c.Dead.Died = func(queue string) { loop.Signal(c.Shares(queue).Died) }
 	c.Dead.Meter = func(queue string) *shares.Meter { return c.Shares(queue).meters[api.StoreDead] }
 	c.Delays.EnterRetry = c.enterRetry
@@ -360,14 +351,6 @@ func (c *Client) Close() {
 	}
 	c.wire.NC.Close()
 	c.stopServer()
-}
-
-// OnStuck arranges for f to be called if the embedded server is or gets stuck. The process must then exit. With an
-// external server, f is never called.
-func (c *Client) OnStuck(f func(error)) {
-	if c.server != nil {
-		c.server.OnStuck(f)
-	}
 }
 
 func (c *Client) stopServer() {

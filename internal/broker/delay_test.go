@@ -223,7 +223,7 @@ func TestTwoMovers(t *testing.T) {
 		var all sync.WaitGroup
 		for i := range n {
 			all.Add(1)
-			r.PublishAsync(r.q, Publication{Level: 0, Data: fmt.Append(nil, i), At: time.Now().Add(time.Second)}, func(_ Receipt, err error) {
+			r.PublishAsync(&r.q, Publication{Level: 0, Data: fmt.Append(nil, i), At: time.Now().Add(time.Second)}, func(_ Receipt, err error) {
 				if err != nil {
 					t.Error(err)
 				}

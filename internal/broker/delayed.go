@@ -163,11 +163,7 @@ func (c *Client) askDecisionBriefly(name string, d leader.Delays) (*leader.Rulin
 }
 
 // askDecision sends a request about delayed jobs to the leader of the named queue, and returns the leader's decision.
-// The decision is nil if the leader's version is too old to give one, or if the Client.Lead callback is not set.
 func (c *Client) askDecision(ctx context.Context, name string, d leader.Delays) (*leader.Ruling, error) {
-	if c.Lead == nil {
-		return nil, nil
-	}
 	answer, err := c.Lead(ctx, name, leader.Do{Delays: &d})
 	if err != nil {
 		return nil, err

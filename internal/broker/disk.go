@@ -44,7 +44,7 @@ func (s queueStream) Measure(seqs []uint64, size int, done func(groupcommit.Disk
 // returns the zero Disk if publishes should not be grouped.
 func (s queueStream) measure(ctx context.Context, seqs []uint64, size int) (groupcommit.Disk, error) {
 	groups, err := s.c.Streams.Groups(ctx, s.queue)
-	if err != nil || !groups.Help || s.c.Lead == nil {
+	if err != nil || !groups.Help {
 		return groupcommit.Disk{}, err
 	}
 	stored, err := s.storedTimes(ctx, seqs)

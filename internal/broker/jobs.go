@@ -57,9 +57,6 @@ func (c *Client) LastSeq(ctx context.Context, queue string) (uint64, error) {
 // report sends a one-way notification to the job tracker that runs on the queue's leader. It waits for at most
 // reportTimeout for the leader's answer, and ignores the answer's content.
 func (c *Client) report(queue string, q tracker.Query) error {
-	if c.Lead == nil {
-		return nil
-	}
 	ctx, cancel := context.WithTimeout(context.Background(), reportTimeout)
 	defer cancel()
 	_, err := c.Lead(ctx, queue, leader.Do{Jobs: tracker.Encode(q)})

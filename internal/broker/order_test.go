@@ -28,7 +28,7 @@ func (r *rig) batch(lines []Publication) []Receipt {
 	var all sync.WaitGroup
 	for i, p := range lines {
 		all.Add(1)
-		r.PublishAsync(r.q, p, func(receipt Receipt, err error) {
+		r.PublishAsync(&r.q, p, func(receipt Receipt, err error) {
 			if err != nil {
 				r.t.Errorf("line %d: %v", i, err)
 			}

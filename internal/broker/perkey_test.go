@@ -84,7 +84,7 @@ func (r *rig) refusedAfter(key string, n int) {
 func (r *rig) flood(key string, n int, answered *atomic.Int64) func() (seqs []uint64, refused int) {
 	receipts, errs, done := make([]Receipt, n), make([]error, n), make(chan struct{}, n)
 	for i := range n {
-		r.PublishAsync(r.q, Publication{Level: 1, Key: key}, func(got Receipt, err error) {
+		r.PublishAsync(&r.q, Publication{Level: 1, Key: key}, func(got Receipt, err error) {
 			receipts[i], errs[i] = got, err
 			answered.Add(1)
 			done <- struct{}{}

@@ -103,7 +103,7 @@ type Receipt struct {
 // with a lock or with [api.DedupUnfinished] can also get an [api.Error], if the queue's leader cannot accept it now.
 func (c *Client) Publish(ctx context.Context, q config.Queue, p Publication) (Receipt, error) {
 	p.single = true
-	r, err := wire.Await(ctx, func(done func(Receipt, error)) { c.PublishAsync(q, p, done) })
+	r, err := wire.Await(ctx, func(done func(Receipt, error)) { c.PublishAsync(&q, p, done) })
 	if err == nil && r.Duplicate && r.Seq > 0 {
 		if first, _ := c.wire.Read(ctx, c.names.Stream(q.Name), wire.Look{Seq: r.Seq}); first != nil {
 			r.Level = c.levelOf(&q, first.Subject)
@@ -117,13 +117,8 @@ func (c *Client) Publish(ctx context.Context, q config.Queue, p Publication) (Re
 // retried.
 //
 // done is called once, from any goroutine, and must not block. p.Data must not change before then.
-func (c *Client) PublishAsync(q config.Queue, p Publication, done func(Receipt, error)) {
-	c.PublishUnder(&q, p, done)
-}
-
-// PublishUnder is like [Client.PublishAsync], but takes the queue's definition by pointer to avoid a copy. All
-// publishes in flight read that definition, so the caller must never modify it.
-func (c *Client) PublishUnder(q *config.Queue, p Publication, done func(Receipt, error)) {
+// All publishes in flight share the queue's definition, so the caller must never modify it.
+func (c *Client) PublishAsync(q *config.Queue, p Publication, done func(Receipt, error)) {
 	c.publishAt(time.Now(), q, p, done)
 }
 

@@ -229,7 +229,7 @@ func TestPublishToANewQueue(t *testing.T) {
 		q := definition(func(q *config.Queue) { q.Name = "new" })
 		answers := make(chan error, 2)
 		for _, after := range []time.Duration{0, time.Hour} {
-			r.PublishAsync(q, Publication{At: time.Now().Add(after)}, func(_ Receipt, err error) { answers <- err })
+			r.PublishAsync(&q, Publication{At: time.Now().Add(after)}, func(_ Receipt, err error) { answers <- err })
 		}
 		until(t, "nobody was there", func() bool { _, absent := r.streamAbsentSince.Load("new"); return absent })
 		if err := r.Streams.Ensure(testContext(t), q); err != nil {

@@ -124,10 +124,6 @@ type leaderAdapter struct {
 
 // MakeRoom asks the queue's leader to free the requested capacity, and calls done with the outcome. It does not block.
 func (r leaderAdapter) MakeRoom(s lanes.CapacityRequest, done func(lanes.CapacityResult)) {
-	if r.c.Room == nil {
-		done(lanes.Full)
-		return
-	}
 	need := queue.Newcomer{Line: s.Subject, Messages: s.Messages, Bytes: s.Bytes, SameLine: s.SameSubject, SameKey: s.SameTenant}
 	r.c.Room(r.queue, leader.Room{Newcomer: need, Evict: s.Evict}, func(a *leader.Answer) {
 		switch {

@@ -269,8 +269,8 @@ func (j *publishOp) complete(m *nats.Msg, w writeResult) (Receipt, error) {
 	// Only a stand-in or a job with a dedup window can be a duplicate of another job. Any other message has a generated
 	// id or that of its token, so here it can only be a duplicate of its own first write.
 	duplicate := w.ack.Duplicate && (isStandIn(m.Header) || headers.HasWindow(m.Header))
-	if duplicate && j.c.Lead != nil {
+	if duplicate {
 		return j.resolveDuplicate(m, w.ack)
 	}
-	return Receipt{Seq: w.ack.Sequence, Level: j.level(), Duplicate: duplicate, Grouped: w.ack.Count > 1}, nil
+	return Receipt{Seq: w.ack.Sequence, Level: j.level(), Grouped: w.ack.Count > 1}, nil
 }

@@ -58,7 +58,7 @@ func TestOnlyTheNewestVersionIsDelivered(t *testing.T) {
 		var all sync.WaitGroup
 		for i := range 20 { // in the order of the calls
 			all.Add(1)
-			a.PublishAsync(a.q, Publication{Level: 1, Key: "acme", ID: "doc", Data: fmt.Append(nil, i), Replace: true}, func(Receipt, error) { all.Done() })
+			a.PublishAsync(&a.q, Publication{Level: 1, Key: "acme", ID: "doc", Data: fmt.Append(nil, i), Replace: true}, func(Receipt, error) { all.Done() })
 		}
 		all.Wait()
 		if got := fmt.Sprint(a.takeRemaining()); got != "[other 19]" {

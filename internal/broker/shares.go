@@ -45,7 +45,7 @@ func (c *Client) Shares(queue string) *Shares {
 	s := &Shares{Changed: make(chan struct{}, 1), Died: make(chan struct{}, 1), meters: map[api.Store]*shares.Meter{}}
 	add := func(store api.Store, stream, before, after string) {
 		metered := shares.Stream{
-			Wire: c.wire, Name: stream, OwnSubjects: store != api.StoreJobs, Agents: c.countAgents,
+			Wire: c.wire, Name: stream, OwnSubjects: store != api.StoreJobs, Agents: c.Agents,
 			SparesSmall: store == api.StoreDead || store == api.StoreSteps,
 			Filter:      func(token string) string { return before + token + after },
 			Changed:     func() { loop.Signal(s.Changed) },
@@ -61,13 +61,6 @@ func (c *Client) Shares(queue string) *Shares {
 	add(api.StoreSteps, c.names.StepStream(queue), c.names.StepPrefix(queue)+"*.", ".*.*")
 	kept, _ := c.shares.LoadOrStore(queue, s)
 	return kept.(*Shares)
-}
-
-func (c *Client) countAgents() int {
-	if c.Agents == nil {
-		return 1
-	}
-	return c.Agents()
 }
 
 // Reports returns what the queue's leader should know about the tenants at their share. Call it after each signal of

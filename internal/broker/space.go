@@ -10,10 +10,10 @@ import (
 // event. The refusal counts for each of the given queues. What a running job publishes is always admitted, because the
 // job frees its space only when it ends. For an external server, it returns the error of c.Refusal. AdmitJob does not block.
 func (c *Client) AdmitJob(p *Publication, queues ...string) error {
-	if c.server == nil && c.Refusal != nil {
+	if c.server == nil {
 		return c.Refusal()
 	}
-	if c.server == nil || p.FromHandler {
+	if p.FromHandler {
 		return nil
 	}
 	warning, refuse := c.server.Shortage()

@@ -33,7 +33,7 @@ func isStandIn(h nats.Header) bool { return len(h[headers.StandIn]) > 0 }
 // The publish continues even if the placeholder cannot be stored, for example because the queue is full. The job's id
 // is then compared only with the ids of other delayed jobs.
 func (j *publishOp) storeStandIn(m *nats.Msg) (Receipt, error) {
-	if !headers.HasWindow(m.Header) || strings.HasPrefix(m.Header.Get(headers.MsgID), generatedIDPrefix) || j.c.Lead == nil || j.willBeRefused() {
+	if !headers.HasWindow(m.Header) || strings.HasPrefix(m.Header.Get(headers.MsgID), generatedIDPrefix) || j.willBeRefused() {
 		return Receipt{}, nil
 	}
 	// An older leader remembers that a message has ended only if the message has an id.

@@ -22,7 +22,7 @@ func TestAnOrdinaryPublishDoesNotOvertakeADelayedOneOfItsID(t *testing.T) {
 		for i := range 20 {
 			p := Publication{Level: -1, Key: "a", ID: fmt.Sprint(i), Dedup: api.DedupWindow, At: time.Now().Add(time.Hour)}
 			first := make(chan Receipt, 1)
-			r.PublishAsync(r.q, p, func(receipt Receipt, _ error) { first <- receipt })
+			r.PublishAsync(&r.q, p, func(receipt Receipt, _ error) { first <- receipt })
 			p.At = time.Time{}
 			second, err := r.Publish(testContext(t), r.q, p)
 			if stored := wait(t, first, "the delayed publish"); err != nil || stored.Duplicate || !second.Duplicate || second.Delayed != stored.Delayed {
@@ -70,7 +70,7 @@ func TestADelayedAndAnOrdinaryPublishAtTwoAgentsStoreOneJob(t *testing.T) {
 		for i := range 40 {
 			p := Publication{Level: -1, Key: "a", ID: fmt.Sprint(i), Dedup: api.DedupWindow, At: time.Now().Add(time.Hour)}
 			first := make(chan Receipt, 1)
-			r.PublishAsync(r.q, p, func(receipt Receipt, _ error) { first <- receipt })
+			r.PublishAsync(&r.q, p, func(receipt Receipt, _ error) { first <- receipt })
 			time.Sleep(time.Duration(i%8) * 20 * time.Microsecond) // before, beside and behind the stand-in
 			p.At = time.Time{}
 			second, err := other.Publish(testContext(t), r.q, p)

@@ -39,7 +39,7 @@ func TestBeatsAreBounded(t *testing.T) {
 	if text, _ := json.Marshal(beat); len(text) > 1<<19 {
 		t.Errorf("it has %d bytes", len(text))
 	}
-	q := queue.New(config.Queue{Levels: 1}, state, w.Now())
+	q := queue.New(config.Queue{Levels: 1}, state, w.Now(), nil)
 	if revoked := q.Beat(w.Now(), beat); len(revoked) > 0 || len(q.State().Out) != all {
 		t.Errorf("%d are revoked, and %d of %d are out", len(revoked), len(q.State().Out), all)
 	}

@@ -172,7 +172,7 @@ func (l *leader) finishInspection(state *journal.State, cut *journal.Op) {
 func (l *leader) buildQueue() {
 	var q *queue.Queue
 	def, defined, assigned, state, now := l.m.o.Definition, l.m.definitionVersion, l.m.o.Assigned, l.recovery.state, l.w.Now()
-	l.m.runInBackground(func() { q = queue.NewAssigned(def, state, now, assigned) }, l.unlessStopped(func() {
+	l.m.runInBackground(func() { q = queue.New(def, state, now, assigned) }, l.unlessStopped(func() {
 		if l.m.definitionVersion != defined {
 			q.Define(l.m.o.Definition)
 		}

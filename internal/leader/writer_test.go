@@ -50,7 +50,7 @@ func (w *stubWorld) settle() {
 func leaderOf(w World, state *journal.State) *leader {
 	m := &Member{w: w, log: hclog.NewNullLogger(), o: Options{Beat: time.Second, Patience: 2 * time.Second, Snapshot: 4 << 20}}
 	l := m.newLeader(wal.Head{})
-	l.phase, l.q = serving, queue.New(config.Queue{Levels: 1}, state, w.Now())
+	l.phase, l.q = serving, queue.New(config.Queue{Levels: 1}, state, w.Now(), nil)
 	l.log.Open(state)
 	return l
 }

@@ -11,7 +11,6 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/client"
 	"github.com/fairlead/fairlead/config"
-	"github.com/fairlead/fairlead/internal/apps/tracing"
 	"github.com/fairlead/fairlead/internal/base/safetext"
 	"github.com/fairlead/fairlead/internal/base/shareddisk"
 	"github.com/fairlead/fairlead/internal/nats/credentials"
@@ -55,7 +54,7 @@ func exitCode(err error) int {
 		return 0
 	case errors.As(err, &exitErr):
 		return exitErr.code
-	case errors.As(err, &invalid), errors.Is(err, tracing.ErrEnvironment), errors.Is(err, credentials.ErrFile), errors.Is(err, agent.ErrUnsynced):
+	case errors.As(err, &invalid), errors.Is(err, agent.ErrTracing), errors.Is(err, credentials.ErrFile), errors.Is(err, agent.ErrUnsynced):
 		return exitConfig
 	case errors.Is(err, client.ErrNoAgent), errors.Is(err, client.ErrConnectionLost), errors.Is(err, agent.ErrBroker):
 		return exitUnavailable

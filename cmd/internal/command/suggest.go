@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/fairlead/fairlead/internal/base/spelling"
+	"github.com/agnivade/levenshtein"
 )
 
 // flagError converts a flag parsing error into a usage error. For an unknown flag, it suggests a similar one, because
@@ -48,7 +48,7 @@ func withUsageHint(check cobra.PositionalArgs) cobra.PositionalArgs {
 func closestFlag(command *cobra.Command, name string) string {
 	best, found := 3, ""
 	command.Flags().VisitAll(func(f *pflag.Flag) {
-		if d := spelling.Distance(name, f.Name); d < best && d < len(f.Name) && f.Name != "yes" && f.Name != "all" {
+		if d := levenshtein.ComputeDistance(name, f.Name); d < best && d < len(f.Name) && f.Name != "yes" && f.Name != "all" {
 			best, found = d, f.Name
 		}
 	})

@@ -87,7 +87,7 @@ func Run(trace *Trace, o Options) (Result, error) {
 		r.tenants = append(r.tenants, &tenant{subject: "p0.t" + strconv.Itoa(i), light: w < total/float64(len(work))})
 	}
 	r.span = duration(total / o.Load / float64(o.Slots))
-	r.q = queue.New(config.Queue{Levels: 1, FairShare: o.Share}, journal.NewState(), epoch)
+	r.q = queue.New(config.Queue{Levels: 1, FairShare: o.Share}, journal.NewState(), epoch, nil)
 	r.q.Begin(epoch, queue.NewListing(1, 0, nil))
 	windowWork := windowJobs * float64(max(o.Slots, trace.Tenants)) * total / float64(len(trace.Jobs))
 	window := duration(min(windowWork/float64(o.Slots), maxWork))

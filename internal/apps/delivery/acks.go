@@ -98,8 +98,8 @@ func (b *Book) sendAcks(acks []ack, send func([]*broker.Message, []queue.Settlem
 		countsAs, result := Acked, queue.Ack
 		if acks[0].settlement.acksFailure() { // such an ack is alone in its batch
 			countsAs, result = Nacked, queue.Nack
-			if owner, counts := acks[0].owner.(failureCounter); counts && answers[0] != api.StatusCancelled {
-				owner.Failed(messages[0], result, max(time.Until(acks[0].retryAt), 0))
+			if answers[0] != api.StatusCancelled {
+				acks[0].owner.Failed(messages[0], result, max(time.Until(acks[0].retryAt), 0))
 			}
 		}
 		// Release the slots first. A pull that carried these acks continues once they are answered, and may need the

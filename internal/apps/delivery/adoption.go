@@ -6,40 +6,10 @@ import (
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/internal/broker"
-	"github.com/fairlead/fairlead/internal/core/queue"
-	"github.com/fairlead/fairlead/internal/leader/inflight"
 )
 
 // minAdoptedLease is the shortest lease of an adopted job whose token names none.
 const minAdoptedLease = time.Minute
-
-// adopter is a [Leaders] that also gives an adopted job its place at this agent.
-type adopter interface {
-	// AdoptInto is like Leaders.Adopt. It also counts the job in the named capsule, or else in another capsule of its queue,
-	// and completes m. With the status ok, done gets that capsule and its lease. An inherited job comes from a note.
-	AdoptInto(m *broker.Message, capsule string, inherited bool, done func(api.Status, Owner, time.Duration))
-	// JoinWorker counts the adopted job m among the jobs of a worker process.
-	JoinWorker(m *broker.Message, w *inflight.Worker)
-	// Wake tells the capsules of a queue that they may have a free slot.
-	Wake(queue string)
-}
-
-// withoutCapsules is the adopter for any other [Leaders], and the [Owner] of its jobs.
-type withoutCapsules struct{ Leaders }
-
-func (l withoutCapsules) AdoptInto(m *broker.Message, _ string, _ bool, done func(api.Status, Owner, time.Duration)) {
-	l.Adopt(m, func(st api.Status) { done(st, l, 0) })
-}
-func (withoutCapsules) JoinWorker(*broker.Message, *inflight.Worker) {}
-func (withoutCapsules) Wake(string)                                  {}
-func (withoutCapsules) Released(string, int, queue.Result)           {}
-
-func adopterOf(l Leaders) adopter {
-	if a, ok := l.(adopter); ok {
-		return a
-	}
-	return withoutCapsules{l}
-}
 
 // adoption is an open request to the leader for a running job that another agent process has delivered. A token has at
 // most one, however often its worker extends the job meanwhile.
@@ -60,7 +30,7 @@ func (b *Book) adoptLocked(token string, m *broker.Message) (a *adoption, start 
 	b.adoptions[token] = a
 	return a, func() {
 		from := originOf(token, m.Queue)
-		b.adopter.AdoptInto(m, from.capsule, a.inherited != nil, func(st api.Status, owner Owner, capsuleLease time.Duration) {
+		b.leaders.Adopt(m, from.capsule, a.inherited != nil, func(st api.Status, owner Owner, capsuleLease time.Duration) {
 			from.lease = cmp.Or(from.lease, max(capsuleLease, minAdoptedLease))
 			b.finishAdoption(token, m, st, owner, from)
 		})

@@ -10,6 +10,7 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/internal/broker"
 	"github.com/fairlead/fairlead/internal/core/queue"
+	"github.com/fairlead/fairlead/internal/leader/inflight"
 )
 
 // Leaders sends the results of jobs, such as acks and nacks, to the agents that lead their queues. If another agent
@@ -23,8 +24,14 @@ type Leaders interface {
 	// Return ends a delivery without acking it. The job goes back to its queue, or fails permanently if the app
 	// rejected it. Jobs are returned in the order of the calls.
 	Return(m *broker.Message, how queue.Settlement, done func(api.Status))
-	// Adopt asks the leader to make this agent responsible for a delivery that another agent incarnation made.
-	Adopt(m *broker.Message, done func(api.Status))
+	// Adopt asks the leader to make this agent responsible for a delivery that another agent process made. It counts the
+	// job in the named capsule, or else in another capsule of its queue, and completes m. With the status ok, done gets that
+	// capsule and its lease. An inherited job comes from the previous agent's note.
+	Adopt(m *broker.Message, capsule string, inherited bool, done func(api.Status, Owner, time.Duration))
+	// JoinWorker counts the adopted job m among the jobs of a worker process.
+	JoinWorker(m *broker.Message, w *inflight.Worker)
+	// Wake tells the capsules of a queue that they may have a free slot.
+	Wake(queue string)
 	// Progress forwards the progress report of a running job to the leader. There is no reply.
 	Progress(m *broker.Message, progress api.JSON)
 }
@@ -33,13 +40,11 @@ type Leaders interface {
 // capsule (a named list of queues) that fetched the job. Its methods must not block for long, and are allowed to call
 // the Book.
 type Owner interface {
+	// Name returns the capsule's name.
+	Name() string
 	// Released reports that n jobs of a queue have freed their slots. how says how their deliveries ended.
 	Released(queue string, n int, how queue.Result)
-}
-
-// failureCounter is an [Owner] that also learns which jobs have failed, just before their slots are released. wait is
-// the time until the job's retry, or [queue.Backoff].
-type failureCounter interface {
+	// Failed reports a failed job, just before its slot is released. wait is the time until its retry, or [queue.Backoff].
 	Failed(m *broker.Message, how queue.Result, wait time.Duration)
 }
 
@@ -47,7 +52,6 @@ type failureCounter interface {
 // returned. It is safe for concurrent use.
 type Book struct {
 	leaders  Leaders
-	adopter  adopter
 	observer Observer // set before the first delivery
 	tokens   tokenCodec
 	start    time.Time
@@ -91,7 +95,6 @@ type Book struct {
 func New(l Leaders) *Book {
 	book := &Book{
 		leaders:         l,
-		adopter:         adopterOf(l),
 		lapsed:          make(map[string]bool),
 		observer:        Observers{},
 		start:           time.Now(),

@@ -41,10 +41,7 @@ func (b *Book) Hand(owner Owner, msgs []*broker.Message, lease time.Duration, s 
 	ds := make([]Delivery, 0, len(msgs))
 	wall := time.Now()
 	deadline := wall.Add(lease).Round(0)
-	from := origin{lease: lease}
-	if c, ok := owner.(interface{ Name() string }); ok {
-		from.capsule = c.Name()
-	}
+	from := origin{lease: lease, capsule: owner.Name()}
 	if s != nil && s.ID != "" {
 		from.process = s.process.mark
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/internal/broker"
 	"github.com/fairlead/fairlead/internal/core/queue"
+	"github.com/fairlead/fairlead/internal/leader/inflight"
 )
 
 // fakeBroker is Leaders whose outcomes a test decides. By default it finishes and gives back everything at once.
@@ -73,12 +74,15 @@ func (f *fakeBroker) Return(m *broker.Message, how queue.Settlement, done func(a
 	go done(st)
 }
 
-func (f *fakeBroker) Adopt(m *broker.Message, done func(api.Status)) {
+func (f *fakeBroker) Adopt(m *broker.Message, _ string, _ bool, done func(api.Status, Owner, time.Duration)) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.noteLocked(m, "adopt")
-	go done(cmp.Or(f.adoption, api.StatusOK))
+	go done(cmp.Or(f.adoption, api.StatusOK), &fakeOwner{}, 0)
 }
+
+func (*fakeBroker) JoinWorker(*broker.Message, *inflight.Worker) {}
+func (*fakeBroker) Wake(string)                                  {}
 
 func (f *fakeBroker) noteLocked(m *broker.Message, words ...string) {
 	f.log = append(f.log, strings.TrimSpace(string(m.AppendReference([]byte(m.Boot)))+" "+strings.Join(words, " ")))
@@ -133,6 +137,9 @@ type fakeOwner struct {
 	released int
 	endings  []queue.Result
 }
+
+func (*fakeOwner) Name() string                                        { return "" }
+func (*fakeOwner) Failed(*broker.Message, queue.Result, time.Duration) {}
 
 func (o *fakeOwner) Released(_ string, n int, how queue.Result) {
 	o.mu.Lock()

@@ -79,7 +79,7 @@ func TestADeliveryIsLeftToOthers(t *testing.T) {
 				b, f, msgs := newJoinedBook("aa")
 				defer b.Close()
 				f.fail = func(*broker.Message) api.Status { return api.StatusExpired }
-				s, owner := b.OpenSession(), &fakeOwner{}
+				s, owner := b.OpenSession(""), &fakeOwner{}
 				ds := deliver(t, b, owner, msgs[:1], lease, s)
 				time.Sleep(2 * time.Second)
 				b.Lose("orders.eu", []queue.Holding{{Seq: ds[0].Message.Seq, Elsewhere: true}})
@@ -102,7 +102,7 @@ func TestADeliveryIsLeftToOthers(t *testing.T) {
 func TestACancelledMessageIsItsAppsUntilThatStops(t *testing.T) {
 	b, _, msgs := newJoinedBook("aa")
 	defer b.Close()
-	s, owner := b.OpenSession(), &fakeOwner{}
+	s, owner := b.OpenSession(""), &fakeOwner{}
 	d := deliver(t, b, owner, msgs[:1], time.Hour, s)[0]
 	for range 2 {
 		b.Lose("orders.eu", []queue.Holding{{Seq: d.Message.Seq, Cancelled: true}})
@@ -126,7 +126,7 @@ func TestWhatTheLeaderKnowsOfAnEndedDelivery(t *testing.T) {
 			defer b.Close()
 			f.fail = func(*broker.Message) api.Status { return st }
 			f.outcome = f.fail
-			s := b.OpenSession()
+			s := b.OpenSession("")
 			ds := append(deliver(t, b, &fakeOwner{}, msgs[:1], time.Hour, s), deliver(t, b, &fakeOwner{}, msgs[1:2], time.Second, nil)...)
 			if st == api.StatusCancelled {
 				b.Lose("orders.eu", []queue.Holding{{Seq: ds[0].Message.Seq, Cancelled: true}, {Seq: ds[1].Message.Seq, Cancelled: true}})
@@ -185,7 +185,7 @@ func TestAnExtendAdopts(t *testing.T) {
 				b, f, _ := newJoinedBook("bb")
 				defer a.Close()
 				defer b.Close()
-				token := deliver(t, a, &fakeOwner{}, msgs, time.Minute, a.OpenSession())[0].Token
+				token := deliver(t, a, &fakeOwner{}, msgs, time.Minute, a.OpenSession(""))[0].Token
 				wantStatus(t, "extend", settle(b, token, "extend", "20s"), api.StatusOK)
 				if got, asked := b.Stats(), f.asked(); !slices.Equal(asked, []string{"aa.7.15.orders.eu adopt"}) || got.Live != 1 || got.InFlight != 1 {
 					t.Fatalf("asked %q; %+v", asked, got)
@@ -275,9 +275,9 @@ func TestAnAdoptedJobBelongsToAllSessionsOfItsProcess(t *testing.T) {
 		b, f, _ := newJoinedBook("bb")
 		defer a.Close()
 		defer b.Close()
-		ds := deliver(t, a, &fakeOwner{}, msgs[:2], time.Hour, a.OpenSessionOf("worker"))
+		ds := deliver(t, a, &fakeOwner{}, msgs[:2], time.Hour, a.OpenSession("worker"))
 		wantStatus(t, "an extension before any session", settle(b, ds[0].Token, "extend"), api.StatusOK)
-		own, other := []*Session{b.OpenSessionOf("worker"), b.OpenSessionOf("worker")}, b.OpenSessionOf("other")
+		own, other := []*Session{b.OpenSession("worker"), b.OpenSession("worker")}, b.OpenSession("other")
 		for _, d := range ds {
 			wantStatus(t, "the extension", settle(b, d.Token, "extend"), api.StatusOK)
 		}
@@ -318,8 +318,8 @@ type leaderlessBroker struct {
 	adoptions []func(api.Status)
 }
 
-func (f *leaderlessBroker) Adopt(_ *broker.Message, done func(api.Status)) {
-	f.adoptions = append(f.adoptions, done)
+func (f *leaderlessBroker) Adopt(_ *broker.Message, _ string, _ bool, done func(api.Status, Owner, time.Duration)) {
+	f.adoptions = append(f.adoptions, func(st api.Status) { done(st, &fakeOwner{}, 0) })
 }
 
 func TestRepeatsDoNotPileUpWhileThereIsNoLeader(t *testing.T) {

@@ -353,7 +353,7 @@ func (m *model) sleep(rt *rapid.T) {
 
 func (m *model) session(rt *rapid.T) {
 	process := rapid.SampledFrom([]string{"", "p", "q"}).Draw(rt, "process")
-	s := &modelSession{s: m.b.OpenSessionOf(process), process: process, outlived: new(bool)}
+	s := &modelSession{s: m.b.OpenSession(process), process: process, outlived: new(bool)}
 	for _, o := range m.sessions {
 		if process != "" && o.process == process && !o.ended {
 			s.outlived = o.outlived

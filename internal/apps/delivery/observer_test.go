@@ -69,7 +69,7 @@ func TestTheObserverHearsOfEveryEnd(t *testing.T) {
 				b, o, n := New(f), &fakeOwner{}, &recordingObserver{}
 				defer b.Close()
 				b.Observe(n)
-				s := b.OpenSession()
+				s := b.OpenSession("")
 				ds := deliver(t, b, o, old.messages(1, 1), time.Minute, s)
 				late := messages("q", 2, 1)
 				late[0].Expires = time.Now()

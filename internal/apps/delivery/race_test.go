@@ -38,7 +38,7 @@ func TestManyAppsAtOnce(t *testing.T) {
 			for round := range 60 {
 				var s *Session
 				if r.IntN(2) == 0 {
-					s = b.OpenSession()
+					s = b.OpenSession("")
 				}
 				msgs := messages("q", uint64(app*1_000_000+round*100+1), 1+r.IntN(20))
 				handed.Add(int64(len(msgs)))

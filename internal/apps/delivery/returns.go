@@ -89,12 +89,12 @@ func (b *Book) finishReturn(ret pendingReturn, st api.Status) {
 		b.observer.Ended(ret.m, how, b.durationsOf(e))
 	}
 	failed := ret.failed || slices.Contains([]queue.Result{queue.Nack, queue.TimedOut, queue.Lost}, ret.settlement.Result)
-	if owner, counts := e.owner.(failureCounter); counts && failed && st != api.StatusCancelled && ret.settlement.Stop == 0 {
+	if failed && st != api.StatusCancelled && ret.settlement.Stop == 0 {
 		wait := queue.Backoff
 		if ret.settlement.Result == queue.Nack {
 			wait = ret.settlement.Delay
 		}
-		owner.Failed(ret.m, ret.settlement.Result, wait)
+		e.owner.Failed(ret.m, ret.settlement.Result, wait)
 	}
 	e.owner.Released(ret.m.Queue, 1, ret.settlement.Result)
 	b.mu.Lock()

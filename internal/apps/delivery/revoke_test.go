@@ -47,7 +47,7 @@ func TestRevoke(t *testing.T) {
 		b, o := New(f), &fakeOwner{}
 		defer b.Close()
 		old, now := &fakeLease{fence: 5}, &fakeLease{fence: 6}
-		s := b.OpenSession()
+		s := b.OpenSession("")
 		lost := deliver(t, b, o, old.messages(1, 2), time.Minute, s)
 		b.Written(lost)
 		kept := append(deliver(t, b, o, now.messages(11, 1), time.Minute, s), deliver(t, b, o, messages("plain", 21, 1), time.Minute, nil)...)
@@ -158,7 +158,7 @@ func TestTenureEndsUnderANack(t *testing.T) {
 		b, o := New(f), &fakeOwner{}
 		defer b.Close()
 		g := &fakeLease{fence: 5}
-		s := b.OpenSession()
+		s := b.OpenSession("")
 		d := deliver(t, b, o, g.messages(1, 1), time.Minute, s)
 		wantStatus(t, "nack", settle(b, d[0].Token, "nack"), api.StatusLeaseLost)
 		waitIdle(t, b)

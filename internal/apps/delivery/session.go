@@ -56,11 +56,10 @@ func (s *Session) addEventLocked(e api.Event) {
 
 // OpenSession starts a session with a random id. The session lasts until End, which returns its unsettled jobs to their
 // queues.
-func (b *Book) OpenSession() *Session { return b.OpenSessionOf("") }
-
-// OpenSessionOf is like OpenSession, but adds the session to the named worker process, which may have other sessions.
+//
+// The session belongs to the named worker process, which may have other sessions.
 // An empty name means that the process has only this session.
-func (b *Book) OpenSessionOf(process string) *Session { return b.open(rand.Text(), process) }
+func (b *Book) OpenSession(process string) *Session { return b.open(rand.Text(), process) }
 
 // OpenConnection starts a session without an id or events, for the pulls made on one connection. It lasts until End.
 func (b *Book) OpenConnection() *Session { return b.open("", "") }

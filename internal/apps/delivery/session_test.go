@@ -17,7 +17,7 @@ func TestEndOfASession(t *testing.T) {
 	f := &fakeBroker{}
 	b, o := New(f), &fakeOwner{}
 	defer b.Close()
-	s := b.OpenSession()
+	s := b.OpenSession("")
 	msgs := messages("q", 1, 1000)
 	rand.New(rand.NewPCG(1, 2)).Shuffle(len(msgs), func(i, j int) { msgs[i], msgs[j] = msgs[j], msgs[i] })
 	var ds []Delivery
@@ -57,7 +57,7 @@ func TestALossAfterTheEndIsNoAttempt(t *testing.T) {
 		f := &fakeBroker{}
 		b, o := New(f), &fakeOwner{}
 		defer b.Close()
-		s := b.OpenSession()
+		s := b.OpenSession("")
 		b.ReturnAll()
 		b.Written(deliver(t, b, o, messages("q", 1, 1), time.Minute, s)) // was on its way
 		b.End(s)
@@ -89,7 +89,7 @@ func TestWhatALossCounts(t *testing.T) {
 			f := &fakeBroker{}
 			b, o := New(f), &fakeOwner{}
 			defer b.Close()
-			s := b.OpenSession()
+			s := b.OpenSession("")
 			msgs := messages("q", 1, 3)
 			msgs[0], msgs[2] = msgs[2], msgs[0]
 			d := deliver(t, b, o, msgs, time.Minute, s)
@@ -132,7 +132,7 @@ func TestASessionEndsWhileAnAnswerIsWritten(t *testing.T) {
 				f := &fakeBroker{}
 				b, o := New(f), &fakeOwner{}
 				defer b.Close()
-				s := b.OpenSession()
+				s := b.OpenSession("")
 				late := deliver(t, b, o, messages("q", 1, 1), time.Minute, s)
 				b.Written(deliver(t, b, o, messages("q", 2, 2), time.Minute, s))
 				b.End(s)
@@ -175,7 +175,7 @@ func TestHandToAnEndedSession(t *testing.T) {
 	if o.slots() != 4 || b.InFlight() != 0 {
 		t.Errorf("%d slots, %d in flight after Close", o.slots(), b.InFlight())
 	}
-	if s := b.OpenSession(); s.Context.Err() == nil {
+	if s := b.OpenSession(""); s.Context.Err() == nil {
 		t.Error("a closed book opens sessions")
 	}
 }
@@ -188,7 +188,7 @@ func TestASettlementOutlivesItsSession(t *testing.T) {
 				f := &fakeBroker{manual: true}
 				b, o := New(f), &fakeOwner{}
 				defer b.Close()
-				s := b.OpenSession()
+				s := b.OpenSession("")
 				d := deliver(t, b, o, messages("q", 1, 1), time.Hour, s)
 				b.Written(d)
 				var got api.Status
@@ -216,7 +216,7 @@ func TestEventsOfASession(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, o := New(&fakeBroker{}), &fakeOwner{}
 		defer b.Close()
-		s, silent := b.OpenSession(), b.OpenConnection()
+		s, silent := b.OpenSession(""), b.OpenConnection()
 		if got, ok := b.Session(s.ID); !ok || got != s || len(s.ID) < 20 {
 			t.Fatalf("session %q is not found", s.ID)
 		}
@@ -241,7 +241,7 @@ func TestEventsAreBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, o := New(&fakeBroker{}), &fakeOwner{}
 		defer b.Close()
-		s := b.OpenSession()
+		s := b.OpenSession("")
 		d := deliver(t, b, o, messages("q", 1, maxEvents+10), time.Second, s)
 		time.Sleep(time.Second)
 		waitIdle(t, b)
@@ -280,7 +280,7 @@ func TestAMessageComesAgain(t *testing.T) {
 		f := &fakeBroker{}
 		b, o := New(f), &fakeOwner{}
 		defer b.Close()
-		s := b.OpenSession()
+		s := b.OpenSession("")
 		first := deliver(t, b, o, messages("q", 1, 1), time.Hour, s)
 		other := deliver(t, b, o, messages("other", 1, 1), time.Hour, s)
 		again := deliver(t, b, o, messages("q", 1, 1), time.Hour, nil)

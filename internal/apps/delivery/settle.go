@@ -180,7 +180,7 @@ func (b *Book) extendLocked(e *entry, lease time.Duration, now instant) api.Stat
 	b.scheduleExpiryLocked(e.deadline)
 	if e.detached() && !b.closed && b.attachLocked(e) {
 		m, worker := e.m, e.session.Worker
-		b.loops.Go(func() { b.adopter.JoinWorker(m, worker) })
+		b.loops.Go(func() { b.leaders.JoinWorker(m, worker) })
 	}
 	return api.StatusOK
 }

@@ -18,7 +18,7 @@ func TestATimedOutJobKeepsItsSlotUntilItsHandlerStops(t *testing.T) {
 			f, o := &fakeBroker{}, &fakeOwner{}
 			b := New(f)
 			defer b.Close()
-			s, msgs := b.OpenSession(), messages("q", 1, 1)
+			s, msgs := b.OpenSession(""), messages("q", 1, 1)
 			msgs[0].TimeLimit = limit
 			ds := deliver(t, b, o, msgs, lease, s)
 			b.Written(ds)

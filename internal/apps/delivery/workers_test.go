@@ -16,7 +16,7 @@ func TestAHandlerIsOverdueFromItsDeliverysEndUntilItsResult(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			b, lease := New(&fakeBroker{}), &fakeLease{fence: 5}
 			defer b.Close()
-			s := b.OpenSession()
+			s := b.OpenSession("")
 			s.DeclareSlots(4)
 			ds := deliver(t, b, &fakeOwner{}, lease.messages(1, 2), time.Minute, s)
 			b.Written(ds)
@@ -36,7 +36,7 @@ func TestAResultThatRevealsALostConsumerLeaseLeavesNoHandlerOverdue(t *testing.T
 	synctest.Test(t, func(t *testing.T) {
 		b, lease := New(&fakeBroker{}), &fakeLease{fence: 5}
 		defer b.Close()
-		s := b.OpenSession()
+		s := b.OpenSession("")
 		s.DeclareSlots(4)
 		ds := deliver(t, b, &fakeOwner{}, lease.messages(1, 1), time.Minute, s)
 		b.Written(ds)

@@ -65,11 +65,9 @@ func (x *exchange) handleBatch() (any, error) {
 	}
 	// Read the first byte before writing the response header. A client that waits for "100 Continue" gets it only when
 	// the body is read.
-	in := bufio.NewReaderSize(deadlineReader{x}, bodyChunk)
-	if first, err := in.Peek(1); err != nil && !errors.Is(err, io.EOF) {
+	body := bufio.NewReaderSize(deadlineReader{x}, bodyChunk)
+	if _, err := body.Peek(1); err != nil && !errors.Is(err, io.EOF) {
 		return nil, x.bodyError(err)
-	} else if err == nil && textfile.MayBeUTF16(first[0]) { // UTF-8 skips the decoder's copy
-		in = bufio.NewReaderSize(textfile.Reader(in), bodyChunk)
 	}
 	x.writeHeader(http.StatusOK, api.TypeNDJSON, -1)
 	ahead := int64(maxUnansweredLines)
@@ -83,7 +81,7 @@ func (x *exchange) handleBatch() (any, error) {
 	var writeErr error
 	var writer sync.WaitGroup
 	writer.Go(func() { writeErr = b.writeResults(cancel) })
-	err := b.readLines(ctx, in)
+	err := b.readLines(ctx, body)
 	close(b.lines)
 	writer.Wait()
 	if err = errors.Join(err, writeErr); err != nil {
@@ -95,7 +93,8 @@ func (x *exchange) handleBatch() (any, error) {
 
 // readLines reads the batch line by line, and starts each line's publish in order. It returns nil at the end of the
 // body, or the error that interrupted the batch.
-func (b *batch) readLines(ctx context.Context, in *bufio.Reader) error {
+func (b *batch) readLines(ctx context.Context, body *bufio.Reader) error {
+	in := bufio.NewReaderSize(textfile.Reader(body), bodyChunk)
 	for {
 		l := &batchLine{done: make(chan struct{})}
 		readErr := b.readLine(ctx, l, in)
@@ -105,7 +104,7 @@ func (b *batch) readLines(ctx context.Context, in *bufio.Reader) error {
 		}
 		if len(l.text) > 0 || l.err != nil {
 			p := b.parse(l)
-			p.More = readErr == nil && hasBufferedLine(in)
+			p.More = readErr == nil && (hasBufferedLine(in) || hasBufferedLine(body))
 			if err := b.waitForCapacity(ctx, l, &p); err != nil {
 				b.releaseLine(l)
 				return err

@@ -25,6 +25,7 @@ import (
 	"github.com/fairlead/fairlead/internal/base/memnet"
 	"github.com/fairlead/fairlead/internal/broker"
 	"github.com/fairlead/fairlead/internal/core/queue"
+	"github.com/fairlead/fairlead/internal/leader/inflight"
 	"github.com/fairlead/fairlead/internal/nats/headers"
 	"github.com/fairlead/fairlead/internal/testkit/bubble"
 )
@@ -182,7 +183,14 @@ func (f *fakeAgent) Return(m *broker.Message, how queue.Settlement, done func(ap
 	go done(api.StatusOK)
 }
 
-func (f *fakeAgent) Adopt(_ *broker.Message, done func(api.Status)) { done(api.StatusUnknown) }
+func (f *fakeAgent) Adopt(_ *broker.Message, _ string, _ bool, done func(api.Status, delivery.Owner, time.Duration)) {
+	done(api.StatusUnknown, nil, 0)
+}
+
+func (*fakeAgent) JoinWorker(*broker.Message, *inflight.Worker)        {}
+func (*fakeAgent) Wake(string)                                         {}
+func (*fakeAgent) Name() string                                        { return "" }
+func (*fakeAgent) Failed(*broker.Message, queue.Result, time.Duration) {}
 
 func (f *fakeAgent) returned() []fakeReturn {
 	f.mu.Lock()

@@ -17,8 +17,6 @@ type Pipelines interface {
 	// ChargeStep charges the declared cost of a step, and reports whether the step may run. The status is [api.StatusOK]
 	// unless the delivery is over.
 	ChargeStep(ctx context.Context, m *broker.Message, name string, cost int64) (bool, api.Status, error)
-	// PutStepWithCost is like [Steps.PutStep], and replaces the declared cost with the step's.
-	PutStepWithCost(ctx context.Context, m *broker.Message, step api.Step) (stored []byte, created bool, err error)
 	// WaitFor returns the outcome of a running job's wait for a signal, or says until when the job should pause.
 	WaitFor(ctx context.Context, m *broker.Message, name string, timeout time.Duration) (*api.SignalWait, error)
 	// Signal sends a signal to one unfinished job.
@@ -46,14 +44,15 @@ func (x *exchange) readStepCost() (int64, error) {
 
 // putStep stores a step, with the cost that the request reports, if any.
 func (x *exchange) putStep(ctx context.Context, m *broker.Message, name string, value []byte) (stored []byte, created bool, err error) {
-	if !x.query.Has("cost") {
-		return x.Steps.PutStep(ctx, m, name, value)
+	step := api.Step{Name: name, Value: value}
+	if x.query.Has("cost") {
+		cost, err := x.readStepCost()
+		if err != nil {
+			return nil, false, err
+		}
+		step.Cost = &cost
 	}
-	cost, err := x.readStepCost()
-	if err != nil {
-		return nil, false, err
-	}
-	return x.Pipelines.PutStepWithCost(ctx, m, api.Step{Name: name, Value: value, Cost: &cost})
+	return x.Steps.PutStep(ctx, m, step)
 }
 
 // handleChargeStep charges the declared cost of a step that is about to run.

@@ -56,7 +56,7 @@ func (x *exchange) handleSession() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := x.Book.OpenSessionOf(process)
+	s := x.Book.OpenSession(process)
 	defer x.Book.End(s)
 	x.Book.Identify(s, host, pid)
 	if process != "" {

@@ -25,8 +25,9 @@ type Steps interface {
 	StatusAtLeader(ctx context.Context, m *broker.Message) (api.Status, error)
 	// Steps returns the stored steps of a running job, the oldest first. They may include the outcomes of its waits.
 	Steps(ctx context.Context, m *broker.Message) ([]api.Step, error)
-	// PutStep stores a step of a running job, unless the job has one of that name. It returns the stored value.
-	PutStep(ctx context.Context, m *broker.Message, name string, value []byte) (stored []byte, created bool, err error)
+	// PutStep stores a step of a running job, unless the job has one of that name. It returns the stored value. The
+	// stored step's cost, if it has one, replaces the declared one.
+	PutStep(ctx context.Context, m *broker.Message, step api.Step) (stored []byte, created bool, err error)
 	// GiveWay reports whether a running job should give up its slot. It returns false if the leader does not answer.
 	GiveWay(ctx context.Context, m *broker.Message) bool
 	// StepsOf returns the steps of a job that was just looked up, with their values.

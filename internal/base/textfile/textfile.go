@@ -23,10 +23,6 @@ func Decode(raw string) string {
 	return text
 }
 
-// MayBeUTF16 reports whether first can be the first byte of a UTF-16 byte order mark. Valid UTF-8 never starts with
-// such a byte.
-func MayBeUTF16(first byte) bool { return first == 0xfe || first == 0xff }
-
 // Read returns the contents of a file, decoded as by [Reader].
 func Read(path string) ([]byte, error) {
 	raw, err := os.ReadFile(path)

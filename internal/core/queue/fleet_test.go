@@ -78,7 +78,7 @@ func (f *fleet) failover() {
 	if err != nil {
 		f.t.Fatal(err)
 	}
-	f.q, f.kept = NewAssigned(f.q.def, state, f.now, f.q.assigned), Effects{}
+	f.q, f.kept = New(f.q.def, state, f.now, f.q.assigned), Effects{}
 	f.list()
 }
 

@@ -84,7 +84,7 @@ func BenchmarkBeatsOfAFleet(b *testing.B) {
 		beat.Boot, beat.Open, beat.Held = fmt.Sprint(seq%1000), 2, append(beat.Held, Holding{Seq: seq, Take: 1})
 		state.Out[seq] = journal.Running{Line: "p0.a", Delivery: journal.Delivery{Boot: beat.Boot, Take: 1}}
 	}
-	q := New(fair(1), state, start)
+	q := New(fair(1), state, start, nil)
 	for b.Loop() {
 		for i := range beats {
 			q.Beat(start, &beats[i])
@@ -99,7 +99,7 @@ func BenchmarkNumbersWithManyBackingOff(b *testing.B) {
 	for seq := range uint64(200_000) {
 		state.Back[seq+1] = journal.Returned{Line: fmt.Sprint("p0.t", seq%1000), Until: start.Add(time.Hour)}
 	}
-	q := New(fair(1), state, start)
+	q := New(fair(1), state, start, nil)
 	var memory runtime.MemStats
 	runtime.GC()
 	runtime.ReadMemStats(&memory)

@@ -252,7 +252,7 @@ func TestVeryManyAreDueAtOnce(t *testing.T) {
 		for i := range n {
 			state.Back[uint64(i+1)] = journal.Returned{Line: "p0.a", Until: start.Add(time.Duration(i * 7919 % n))}
 		}
-		q := New(fair(1), state, start.Add(-1))
+		q := New(fair(1), state, start.Add(-1), nil)
 		began := worked()
 		q.Due(start.Add(time.Hour))
 		return (worked() - began) / int64(n)

@@ -73,7 +73,7 @@ type Queue struct {
 	pauses    map[string]bool             // tenants that an operator has paused
 	weights   map[string]fairshare.Weight // tenant weights that operators have set
 
-	assigned func(key string) string // see NewAssigned
+	assigned func(key string) string // see New
 }
 
 type shareKey struct {
@@ -85,16 +85,13 @@ type shareKey struct {
 // queue does not know the jobs in the backlog until [Queue.TakeIn] has loaded the stream's message counts. The ack_wait
 // timeout of each agent with running jobs starts at the given time, so each agent has the full timeout to reach the new
 // leader.
-func New(def config.Queue, state *journal.State, now time.Time) *Queue {
-	return NewAssigned(def, state, now, nil)
-}
-
-// NewAssigned is like [New], but also takes a callback for looking up operators' plan assignments. The callback returns
-// the plan that is assigned to a tenant, or "". Call [Queue.Replan] when its result changes.
+//
+// The callback assigned may be nil. It returns the plan that an operator has assigned to a tenant, or "". Call
+// [Queue.Replan] when its result changes.
 //
 // The queue needs the assignments from the start. Applying a plan caps the tenant's debt according to that plan's
 // limits, so applying the wrong plan first would forgive part of the debt.
-func NewAssigned(def config.Queue, state *journal.State, now time.Time, assigned func(key string) string) *Queue {
+func New(def config.Queue, state *journal.State, now time.Time, assigned func(key string) string) *Queue {
 	q := &Queue{def: def, state: state, assigned: assigned, clock: newClock(now), lastHeard: map[string]time.Time{}}
 	q.retry, q.previousAttempts = (*retryPolicy)(&q.def.Retry), map[uint64]journal.Returned{}
 	q.storage.tenants, q.longErrors = map[string]*storageHold{}, map[uint64]string{}

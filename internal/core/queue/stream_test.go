@@ -48,7 +48,7 @@ func newStream(t tb, def config.Queue) *stream {
 	}
 	state := journal.NewState()
 	state.Finished.Raise(1)
-	s.q = New(def, state, s.now)
+	s.q = New(def, state, s.now, nil)
 	s.list()
 	return s
 }
@@ -98,7 +98,7 @@ func (s *stream) restart() {
 	}
 	state.Sharing = s.q.state.Sharing // records carry it, and snapshots do not
 	threshold := s.q.pooled.threshold
-	s.q, s.kept = New(s.q.def, state, s.now), Effects{}
+	s.q, s.kept = New(s.q.def, state, s.now, nil), Effects{}
 	s.q.pooled.threshold = threshold
 	s.list()
 }

@@ -62,7 +62,7 @@ func (h *testServer) rig() *rig {
 	if err != nil {
 		h.t.Fatal(err)
 	}
-	if r.wire, err = wire.New(nc, func(rights.Direction, string) rights.Permission { return rights.Permission{} }); err != nil {
+	if r.wire, err = wire.New(nc, "", func(rights.Direction, string) rights.Permission { return rights.Permission{} }); err != nil {
 		h.t.Fatal(err)
 	}
 	h.wires = append(h.wires, r.wire)

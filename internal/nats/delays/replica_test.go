@@ -30,7 +30,7 @@ func delaysWithCluster(t *testing.T, cluster string) *Delays {
 		}
 	}
 	var err error
-	if d.Wire, err = wire.New(nc, func(rights.Direction, string) rights.Permission { return rights.Permission{} }); err != nil {
+	if d.Wire, err = wire.New(nc, "", func(rights.Direction, string) rights.Permission { return rights.Permission{} }); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(d.Wire.Close)

@@ -93,7 +93,7 @@ func TestAPurgeNeedsRoomForItsTombstones(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		w, err := wire.New(js.Conn(), nil)
+		w, err := wire.New(js.Conn(), "", nil)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -45,7 +45,7 @@ func withMeter(t *testing.T, held int64, test func(*testing.T, *Meter, *fakeStre
 		if _, err := nc.Subscribe("$JS.API.STREAM.INFO.S", func(m *nats.Msg) { _ = m.Respond(stream.info(m.Data)) }); err != nil {
 			t.Fatal(err)
 		}
-		w, err := wire.New(nc, func(rights.Direction, string) rights.Permission { return rights.Permission{} })
+		w, err := wire.New(nc, "", func(rights.Direction, string) rights.Permission { return rights.Permission{} })
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -29,7 +29,7 @@
 //   - A size that a cluster has refused is taken back, and offered again only with [Streams.OfferRefusedSizes].
 //   - Sequence numbers never restart, even if a stream is deleted and created again.
 //   - A missing job stream is not created while the queue's journal records unfinished jobs, unless [Streams.Recreate]
-//     names the queue, [Streams.RecreateAll] is set, or the queue is stored in memory.
+//     names the queue, [Mode.RecreateAll] is set, or the queue is stored in memory.
 //   - Creating a stream keeps any messages that its server has on disk but failed to load. See [wire.Wire.FindOrMake].
 //   - No change of a definition drops accepted jobs.
 //   - Only the answer of a stream's leader changes a stream, or shows that a journal has no unfinished jobs. A replica

@@ -42,7 +42,7 @@ type scriptedCluster struct {
 func startScriptedCluster(t *testing.T) *scriptedCluster {
 	t.Helper()
 	nc := natstest.StartCoreServer(t, 0)
-	w, err := wire.New(nc, func(rights.Direction, string) rights.Permission { return rights.Permission{} })
+	w, err := wire.New(nc, "", func(rights.Direction, string) rights.Permission { return rights.Permission{} })
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -18,15 +18,20 @@ import (
 	"github.com/fairlead/fairlead/internal/nats/wire"
 )
 
+// Mode says what an agent may do with its streams.
+type Mode struct {
+	Follows     bool // it never leads a queue, so Check skips the leader's rights
+	Fixed       bool // it may not create or update streams, so Ensure only inspects them
+	RecreateAll bool // like Streams.Recreate, for every queue
+}
+
 // Streams creates, updates and checks the JetStream streams of an agent's queues. It is safe for concurrent use.
 type Streams struct {
-	Follows bool // this agent never leads a queue, so Check skips the leader's rights
-	Fixed   bool // this agent may not create or update streams, so Ensure only inspects them
+	Mode
 
 	// Recreate names the queues whose missing job stream may be created even though their journal records unfinished
 	// jobs.
-	Recreate    []string
-	RecreateAll bool // like Recreate, for every queue
+	Recreate []string
 
 	// OfferRefusedSizes makes an update try a size again although the cluster has refused it before.
 	OfferRefusedSizes bool

@@ -28,7 +28,7 @@ func TestALargeMessageMayTakeLonger(t *testing.T) {
 	} {
 		bubble.Run(t, name, func(t *testing.T) {
 			nc := natstest.StartCoreServer(t, c.maxPayload)
-			w, err := New(nc, func(rights.Direction, string) rights.Permission { return rights.Permission{} })
+			w, err := New(nc, "", func(rights.Direction, string) rights.Permission { return rights.Permission{} })
 			if err != nil {
 				t.Fatal(err)
 			}

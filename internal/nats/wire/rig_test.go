@@ -37,7 +37,7 @@ func connect(t *testing.T, options ...nats.Option) *nats.Conn {
 // newWire returns a Wire whose denials are all put down to one permission.
 func newWire(t *testing.T, nc *nats.Conn) *Wire {
 	t.Helper()
-	w, err := New(nc, func(dir rights.Direction, subject string) rights.Permission {
+	w, err := New(nc, "", func(dir rights.Direction, subject string) rights.Permission {
 		return rights.Permission{Direction: dir, Subject: subject, For: "a test"}
 	})
 	if err != nil {

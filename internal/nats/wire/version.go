@@ -1,9 +1,9 @@
 package wire
 
 import (
-	"fmt"
-	"slices"
 	"strings"
+
+	"golang.org/x/mod/semver"
 )
 
 // This file compares the versions that NATS servers announce. An unknown version counts as a new one.
@@ -11,10 +11,9 @@ import (
 // IsOlderVersion reports whether the first version is older than the second. It compares the three numbers of a version such
 // as 2.14.10, and ignores any suffix. It returns false if the first version does not have that form.
 func IsOlderVersion(version, than string) bool {
-	var a, b [3]int
-	_, err := fmt.Sscanf(strings.TrimPrefix(version, "v"), "%d.%d.%d", &a[0], &a[1], &a[2])
-	_, _ = fmt.Sscanf(than, "%d.%d.%d", &b[0], &b[1], &b[2])
-	return err == nil && slices.Compare(a[:], b[:]) < 0
+	version = "v" + strings.TrimPrefix(version, "v")
+	release := strings.TrimSuffix(semver.Canonical(version), semver.Prerelease(version))
+	return release != "" && strings.HasPrefix(version, release) && semver.Compare(release, "v"+than) < 0
 }
 
 // RevivesDeletions reports whether a server of this version can bring deleted messages back after it was killed.

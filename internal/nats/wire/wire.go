@@ -66,15 +66,11 @@ type Wire struct {
 	optional map[optionalRight]int // counts the calls that tolerate a denial; guarded by mu
 }
 
-// New returns a Wire that uses nc. The connection need not be established yet, and the caller still owns it.
+// New returns a Wire that uses nc, for the JetStream of the given domain.
+// The connection need not be established yet, and the caller still owns it.
 // permissionFor returns the permission that an operator must grant for a denied subject. It is called from the
 // connection's callbacks.
-func New(nc *nats.Conn, permissionFor func(rights.Direction, string) rights.Permission) (*Wire, error) {
-	return NewInDomain(nc, "", permissionFor)
-}
-
-// NewInDomain is like [New], but addresses the JetStream of the given domain.
-func NewInDomain(nc *nats.Conn, domain names.Domain, permissionFor func(rights.Direction, string) rights.Permission) (*Wire, error) {
+func New(nc *nats.Conn, domain names.Domain, permissionFor func(rights.Direction, string) rights.Permission) (*Wire, error) {
 	conn, err := newConn(nc, domain)
 	if err != nil {
 		return nil, err

@@ -29,7 +29,7 @@ func TestASlowListingSucceedsOnARetry(t *testing.T) {
 			time.AfterFunc(readTimeout+time.Second, func() { _ = m.Respond([]byte(`{"state":{"subjects":{"fl.q.q.p0.a":7}}}`)) })
 		})
 		check(err)
-		line, err := wire.New(nc, func(rights.Direction, string) rights.Permission { return rights.Permission{} })
+		line, err := wire.New(nc, "", func(rights.Direction, string) rights.Permission { return rights.Permission{} })
 		check(err)
 		defer line.Close()
 		l := loop.New()

@@ -29,7 +29,7 @@ func TestAReplicaIsNotBelieved(t *testing.T) {
 	says("DIRECT.GET", "", nats.Header{"Status": {"404"}})
 	says("STREAM.MSG.GET", `{"message":{"subject":"fl.q.q.p0.a","seq":7,"time":"2026-12-24T00:00:00Z"}}`, nil)
 	says("STREAM.INFO", `{"config":{"num_replicas":3},"state":{"last_seq":7}}`, nil)
-	line, err := wire.New(nc, func(rights.Direction, string) rights.Permission { return rights.Permission{} })
+	line, err := wire.New(nc, "", func(rights.Direction, string) rights.Permission { return rights.Permission{} })
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -68,7 +68,7 @@ func TestNothingIsRemovedWhileItCannotBeRead(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			nc, store := natstest.StartFaultyStore(t, "FL_Q_q")
-			line, err := wire.New(nc, func(rights.Direction, string) rights.Permission { return rights.Permission{} })
+			line, err := wire.New(nc, "", func(rights.Direction, string) rights.Permission { return rights.Permission{} })
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -25,7 +25,7 @@ var floodRow = queuedRow{subject: "d.acme", id: jobindex.IDOf("nightly")}
 func newOfflineIndex(t *testing.T) *Index {
 	closed := loop.New()
 	closed.Close()
-	q := queue.New(config.Queue{Name: "q", Levels: 1}, journal.NewState(), time.Now())
+	q := queue.New(config.Queue{Name: "q", Levels: 1}, journal.NewState(), time.Now(), nil)
 	index := newIndex(Dependencies{}, &follow.Term{Loop: closed, Ctx: t.Context()}, q)
 	index.queued.SetBounds(firstSeq, 0)
 	return index

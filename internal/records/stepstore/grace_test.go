@@ -22,7 +22,7 @@ func TestASweepWaitsOnceAndOnlyForOutcomes(t *testing.T) {
 			Ended: func(ctx context.Context, seqs []uint64) (_, _ []uint64, err error) {
 				signalling.Do(func() { // after the first scan
 					for i := 0; i < len(seqs) && err == nil; i++ {
-						_, _, err = s.PutStep(ctx, job("a", seqs[i]), api.Step{Name: "go", Signal: true, Value: []byte("2")})
+						_, _, err = s.Put(ctx, job("a", seqs[i]), api.Step{Name: "go", Signal: true, Value: []byte("2")})
 					}
 				})
 				return seqs, nil, err

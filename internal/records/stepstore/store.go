@@ -65,15 +65,9 @@ func (s *Store) Size(ctx context.Context) (messages, last uint64, err error) {
 	return info.State.Messages, info.State.LastSeq, nil
 }
 
-// Put stores a step, unless the owner has one of that name. It returns the stored value, and whether this call has
-// stored it. It is safe to call again after any error.
-func (s *Store) Put(ctx context.Context, o Owner, name string, value []byte) (stored []byte, created bool, err error) {
-	step, created, err := s.PutStep(ctx, o, api.Step{Name: name, Value: value})
-	return step.Value, created, err
-}
-
-// PutStep is like [Store.Put], but also stores a step's cost, and the records of signals.
-func (s *Store) PutStep(ctx context.Context, o Owner, step api.Step) (stored api.Step, created bool, err error) {
+// Put stores a step, unless the owner has one of that name. It returns the stored step, and whether this call has
+// stored it. The records of signals are stored like steps. It is safe to call again after any error.
+func (s *Store) Put(ctx context.Context, o Owner, step api.Step) (stored api.Step, created bool, err error) {
 	m := &nats.Msg{Subject: s.subject(stepToken, o.Key, o.Job(), IDOf(step)), Header: headerOf(step), Data: step.Value}
 	switch earlier, err := s.create(ctx, m); {
 	case err != nil:

@@ -32,7 +32,7 @@ func withStore(t *testing.T, f func(*testing.T, *Store, *bubble.NATS)) {
 		server := bubble.StartNATS(t)
 		nc := server.Connect()
 		s := &Store{Names: names.New("fl", "FL"), Queue: "q", Reads: NewReads()}
-		s.Wire = must(wire.New(nc, func(rights.Direction, string) rights.Permission { return rights.Permission{} }))
+		s.Wire = must(wire.New(nc, "", func(rights.Direction, string) rights.Permission { return rights.Permission{} }))
 		defer s.Wire.Close()
 		must(must(jetstream.New(nc)).CreateStream(t.Context(), jetstream.StreamConfig{Name: s.stream(), Subjects: []string{s.Names.StepPrefix("q") + ">"}}))
 		f(t, s, server)
@@ -43,11 +43,11 @@ func job(key string, seq uint64) Owner { return OwnerOf(key, seq, time.Unix(1, 0
 
 func put(t *testing.T, s *Store, o Owner, name, value string) string {
 	t.Helper()
-	stored, _, err := s.Put(t.Context(), o, name, []byte(value))
+	stored, _, err := s.Put(t.Context(), o, api.Step{Name: name, Value: []byte(value)})
 	if err != nil {
 		t.Fatal(err)
 	}
-	return string(stored)
+	return string(stored.Value)
 }
 
 func text(steps []api.Step) string {

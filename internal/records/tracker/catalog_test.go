@@ -12,7 +12,7 @@ import (
 func TestTheHistoryIsNotTrimmedWhileItCannotBeRead(t *testing.T) {
 	tracker := newOfflineTracker(t)
 	nc, store := natstest.StartFaultyStore(t, tracker.history.Stream)
-	line, err := wire.New(nc, func(rights.Direction, string) rights.Permission { return rights.Permission{} })
+	line, err := wire.New(nc, "", func(rights.Direction, string) rights.Permission { return rights.Permission{} })
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -13,7 +13,7 @@ import (
 
 func TestLimitsAreReadRegularlyAndSoonAfterTheirSettingChanges(t *testing.T) {
 	tracker := newOfflineTracker(t)
-	line, err := wire.New(natstest.StartCoreServer(t, 1<<20), func(rights.Direction, string) rights.Permission { return rights.Permission{} })
+	line, err := wire.New(natstest.StartCoreServer(t, 1<<20), "", func(rights.Direction, string) rights.Permission { return rights.Permission{} })
 	if err != nil {
 		t.Fatal(err)
 	}

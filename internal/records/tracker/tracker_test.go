@@ -24,7 +24,7 @@ func newOfflineTracker(tb testing.TB) *Tracker {
 func newOfflineTrackerFor(tb testing.TB, def config.Queue) *Tracker {
 	closed := loop.New()
 	closed.Close()
-	q := queue.New(def, journal.NewState(), time.Now())
+	q := queue.New(def, journal.NewState(), time.Now(), nil)
 	t := New(Dependencies{Loop: closed, Life: tb.Context()}, leader.Term{Queue: q})
 	<-t.loop.Ctx.Done() // A term ends with its loop, but the test takes the loop's place.
 	t.loop.Ctx, t.stop = context.WithCancel(context.Background())

@@ -115,7 +115,7 @@ func TestEraseCountsAndRemovesEverythingOfOneTenant(t *testing.T) {
 	withService(t, "fair_share: true, steps: true, history: 24h", func(t *testing.T, f *servicetest.Fixture, svc *Service) {
 		for _, key := range []string{"acme", "globex"} {
 			f.Settle(f.Start(broker.Publication{Key: key}), api.Reject)
-			_, _, err := f.Steps.PutStep(t.Context(), f.Start(broker.Publication{Key: key}).Message, "draft", []byte("1"))
+			_, _, err := f.Steps.PutStep(t.Context(), f.Start(broker.Publication{Key: key}).Message, api.Step{Name: "draft", Value: []byte("1")})
 			servicetest.Must(t, err)
 			_, err = svc.Pause(t.Context(), "q", &key)
 			servicetest.Must(t, err)

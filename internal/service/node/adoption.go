@@ -20,14 +20,8 @@ import (
 // describeTimeout limits the read of a job that is adopted without a note. The adoption goes ahead without it.
 const describeTimeout = time.Second
 
-// Adopt asks the leader to make this agent responsible for a delivery that another agent process made.
-func (st settler) Adopt(m *broker.Message, done func(api.Status)) {
-	st.AdoptInto(m, m.Queue, false, func(status api.Status, _ delivery.Owner, _ time.Duration) { done(status) })
-}
-
-// AdoptInto is like Adopt, and makes m an ordinary job of the named capsule. The callback also gets the capsule that has
-// the job, and its lease. An inherited job comes from the previous agent's note.
-func (st settler) AdoptInto(m *broker.Message, name string, inherited bool, done func(api.Status, delivery.Owner, time.Duration)) {
+// Adopt implements [delivery.Leaders].
+func (st settler) Adopt(m *broker.Message, name string, inherited bool, done func(api.Status, delivery.Owner, time.Duration)) {
 	n, member := st.node, st.node.Member(m.Queue)
 	if member == nil {
 		done(api.StatusUnknown, nil, 0)

@@ -59,7 +59,7 @@ func (pub *Publisher) PublishAsync(queue string, p broker.Publication, done func
 		done(end(broker.Receipt{}, err))
 		return
 	}
-	pub.node.Client.PublishUnder(def, p, func(r broker.Receipt, err error) { done(end(r, err)) })
+	pub.node.Client.PublishAsync(def, p, func(r broker.Receipt, err error) { done(end(r, err)) })
 }
 
 // begin starts the tracing span of a publish. It returns the queue's definition, and a function that the caller must

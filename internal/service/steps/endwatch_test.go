@@ -56,11 +56,11 @@ func senderWins(t *testing.T, s *stream, hasEnded *atomic.Bool, script string) b
 		case "begin":
 			tooLate, err = watch.begin(ctx)
 		case "write":
-			_, created, err = s.store.PutStep(ctx, owner, outcomeOf("go", "1"))
+			_, created, err = s.store.Put(ctx, owner, outcomeOf("go", "1"))
 		case "rival":
-			_, _, err = s.store.PutStep(ctx, owner, outcomeOf("go", "2"))
+			_, _, err = s.store.Put(ctx, owner, outcomeOf("go", "2"))
 		case "wait":
-			_, _, err = s.store.PutStep(ctx, owner, deadlineOf("go", time.Hour))
+			_, _, err = s.store.Put(ctx, owner, deadlineOf("go", time.Hour))
 		case "end":
 			hasEnded.Store(true)
 		case "ack":

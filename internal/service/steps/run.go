@@ -79,7 +79,7 @@ func (r *run) readError(err error) error {
 	return &api.Error{Code: api.CodeInternal, Message: fmt.Sprintf("one of the job's steps is unreadable: %v. %s", err, restartAdvice)}
 }
 
-// put stores a step within the job's limits; see [stepstore.Store.PutStep].
+// put stores a step within the job's limits; see [stepstore.Store.Put].
 func (r *run) put(ctx context.Context, step api.Step) (stored api.Step, created bool, err error) {
 	if !r.isLoaded() {
 		if _, err := r.load(ctx); err != nil {
@@ -100,7 +100,7 @@ func (r *run) put(ctx context.Context, step api.Step) (stored api.Step, created 
 				return errNearlyFull
 			}
 		}
-		stored, created, err = r.stream.store.PutStep(ctx, r.owner, step)
+		stored, created, err = r.stream.store.Put(ctx, r.owner, step)
 		return err
 	}
 	err = r.stream.reserve.write(ctx, r, len(value), func() error { return r.stream.withRoom(ctx, &r.awaitedSweep, put) })

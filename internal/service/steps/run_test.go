@@ -26,7 +26,7 @@ func withStream(t *testing.T, ended func([]uint64) ([]uint64, error), f func(*te
 	t.Helper()
 	bubble.Test(t, func(t *testing.T) {
 		nc, n := bubble.StartNATS(t).Connect(), names.New("fl", "FL")
-		w, err := wire.New(nc, func(rights.Direction, string) rights.Permission { return rights.Permission{} })
+		w, err := wire.New(nc, "", func(rights.Direction, string) rights.Permission { return rights.Permission{} })
 		js, jsErr := jetstream.New(nc)
 		if err := errors.Join(err, jsErr); err != nil {
 			t.Fatal(err)

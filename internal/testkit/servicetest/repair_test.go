@@ -29,7 +29,7 @@ func TestARetryBesideTheRingKeepsItsStepsOrQueuesNoJob(t *testing.T) {
 	} {
 		servicetest.Run(t, "queues: [{name: q, fair_share: true, steps: true, dead_letters: {overflow: ring, min_age: 0s}}]", func(t *testing.T, f *servicetest.Fixture) {
 			ctx, job := t.Context(), f.Start(broker.Publication{Key: "acme"})
-			_, _, err := f.Steps.PutStep(ctx, job.Message, "pay", []byte("1"))
+			_, _, err := f.Steps.PutStep(ctx, job.Message, api.Step{Name: "pay", Value: []byte("1")})
 			servicetest.Must(t, err)
 			f.Settle(job, api.Reject)
 			dropAndSweep := func() {

@@ -58,6 +58,7 @@ func start(t *testing.T, cfg *config.Config) *Fixture {
 	n.Book.Observe(f.Steps)
 	client, err := broker.Connect(t.Context(), broker.Options{
 		NATS: cfg.NATS, Bucket: cfg.Coordination.Bucket, Agent: cfg.Agent.ID, Logger: n.Log, Counters: &n.Counters, Queues: cfg.Queues, InProcess: f.NATS,
+		Hooks: n.BrokerHooks(),
 	})
 	Must(t, err)
 	client.Streams.ExpectEvents(cfg)

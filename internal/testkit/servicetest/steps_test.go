@@ -25,7 +25,7 @@ func TestStepsAreKeptOnlyForUnfinishedJobsAndDeadLetters(t *testing.T) {
 		jobs := map[string]delivery.Delivery{}
 		for _, key := range []string{"acked", "cancelled", "dead", "running"} {
 			jobs[key] = f.Start(broker.Publication{Key: key})
-			_, _, err := f.Steps.PutStep(t.Context(), jobs[key].Message, "draft", []byte("1"))
+			_, _, err := f.Steps.PutStep(t.Context(), jobs[key].Message, api.Step{Name: "draft", Value: []byte("1")})
 			servicetest.Must(t, err)
 		}
 		f.Settle(jobs["acked"], api.Ack)
