@@ -46,7 +46,7 @@ func (a *Agent) listen() (err error) {
 	o.Publishers = socket.AllowList{UIDs: l.PublishUIDs, GIDs: l.PublishGIDs}
 	o.KindPauses, o.KindPurger, o.Waker = a.admin, a.admin, a.admin
 	o.Pipelines, o.NoteDeliveries = a.steps, a.node.NoteDeliveries
-	o.EndedContent, o.Rerun = a.admin.EndedContent, a.admin.Rerun
+	o.EndedContent, o.Reruns = a.admin.EndedContent, a.admin
 	o.Definitions = a.reporter.Definitions
 	o.RunSchedule, o.SchedulePauses = a.scheduler.PublishNow, a.scheduler
 	o.HasAssignedPlan = func(queue, key string) bool { return a.node.AssignedPlan(queue, key).Plan != "" }

@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
-	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
 )
@@ -22,35 +21,28 @@ func (c *Client) Dead(ctx context.Context, queue string, limit int) (*api.DeadLi
 // DeadPage returns one page of the dead letters that match q, without their payloads. For the next page, pass the
 // response's Next as q.After.
 func (c *Client) DeadPage(ctx context.Context, queue string, q api.DeadQuery) (*api.DeadList, error) {
+	if q.Contains != "" {
+		return search[api.DeadList](ctx, c, queuePath(queue)+"/dead/search?"+encodeDeadQuery(q), q.Contains)
+	}
 	return get[api.DeadList](ctx, c, queuePath(queue)+"/dead?"+encodeDeadQuery(q))
 }
 
 // DeadSummary groups the dead letters that match q by their kind and by the first line of their error, ignoring numbers
 // and ids. q.Max limits the number of groups, and q.After must be empty.
 func (c *Client) DeadSummary(ctx context.Context, queue string, q api.DeadQuery) (*api.DeadSummary, error) {
-	return get[api.DeadSummary](ctx, c, queuePath(queue)+"/dead/summary?"+encodeDeadQuery(q))
+	path := queuePath(queue) + "/dead/summary?" + encodeDeadQuery(q)
+	if q.Contains != "" {
+		return search[api.DeadSummary](ctx, c, path, q.Contains)
+	}
+	return get[api.DeadSummary](ctx, c, path)
 }
 
-// encodeDeadQuery returns the fields of q that are set as a URL query. Agents refuse unknown parameters, so an older
-// agent cannot silently ignore a newer filter.
+// encodeDeadQuery returns the fields of q that are set as a URL query, except Contains. Agents refuse unknown parameters
+// and fields, so an older agent cannot silently ignore a newer filter.
 func encodeDeadQuery(q api.DeadQuery) string {
-	query := url.Values{}
-	for name, value := range map[string]string{
-		"id": q.ID, "reason": q.Reason, "kind": q.Kind, "error": q.Error, "group": q.Group, "max": formatOptional(q.Max), "after": q.After,
-	} {
-		if value != "" {
-			query.Set(name, value)
-		}
-	}
-	for name, t := range map[string]time.Time{"since": q.Since, "until": q.Until} {
-		if !t.IsZero() {
-			query.Set(name, t.UTC().Format(time.RFC3339Nano))
-		}
-	}
-	if q.Key != nil {
-		query.Set("key", *q.Key)
-	}
-	return query.Encode()
+	return encodeJobQuery(api.JobQuery{
+		ID: q.ID, Key: q.Key, Kind: q.Kind, Since: q.Since, Until: q.Until, Reason: q.Reason, Error: q.Error, Group: q.Group, Max: q.Max, After: q.After,
+	})
 }
 
 // DeadLetter returns one dead letter with its payload.
@@ -87,7 +79,11 @@ func (c *Client) PurgeDeadMatching(ctx context.Context, queue string, q api.Dead
 	if q == (api.DeadQuery{Max: q.Max, After: q.After}) {
 		return nil, errors.New("client: the query has no filter: set one, or use PurgeDead to delete all dead letters")
 	}
-	return call[api.DeadPurged](ctx, c, request{method: http.MethodPost, path: queuePath(queue) + "/dead/purge?" + encodeDeadQuery(q)})
+	path := queuePath(queue) + "/dead/purge?" + encodeDeadQuery(q)
+	if q.Contains != "" {
+		return search[api.DeadPurged](ctx, c, path, q.Contains)
+	}
+	return call[api.DeadPurged](ctx, c, request{method: http.MethodPost, path: path})
 }
 
 func (c *Client) purgeDead(ctx context.Context, path string) (uint64, error) {

@@ -149,12 +149,23 @@ func (c *Client) find(ctx context.Context, queue string, ref JobRef, q api.JobQu
 // Jobs returns one page of a queue's jobs, of all tenants if q.Key is nil. For the next page, pass the response's
 // Next as q.After.
 func (c *Client) Jobs(ctx context.Context, queue string, q api.JobQuery) (*api.JobList, error) {
+	if q.Contains != "" {
+		return search[api.JobList](ctx, c, queuePath(queue)+"/jobs/search?"+encodeJobQuery(q), q.Contains)
+	}
 	return get[api.JobList](ctx, c, queuePath(queue)+"/jobs?"+encodeJobQuery(q))
+}
+
+// search makes a call that looks for a text in payloads. The text goes into the body, because addresses are logged.
+func search[T any](ctx context.Context, c *Client, path, text string) (*T, error) {
+	return call[T](ctx, c, request{method: http.MethodPost, path: path, json: api.Search{Contains: text}})
 }
 
 func encodeJobQuery(q api.JobQuery) string {
 	query := url.Values{}
-	for name, value := range map[string]string{"id": q.ID, "state": string(q.State), "kind": q.Kind, "max": formatOptional(q.Max), "after": q.After} {
+	for name, value := range map[string]string{
+		"id": q.ID, "state": string(q.State), "kind": q.Kind, "reason": q.Reason, "error": q.Error, "group": q.Group,
+		"slowest": formatOptional(q.Slowest), "max": formatOptional(q.Max), "after": q.After,
+	} {
 		if value != "" {
 			query.Set(name, value)
 		}
@@ -204,6 +215,24 @@ func (c *Client) Rerun(ctx context.Context, queue string, ref JobRef) (*api.Reru
 	}
 	body := api.RerunRequest{Seq: ref.Seq, ID: ref.ID, Key: ref.Key}
 	return call[api.Rerun](ctx, c, request{method: http.MethodPost, path: queuePath(queue) + "/rerun", json: body})
+}
+
+// PlanRerun says which of the done jobs that q selects should run again, so that each piece of work runs once. It needs
+// the admin socket, and changes nothing. q can have ID, Key, Kind, Since, Until, Error and Contains.
+//
+// To go on with an interrupted run, pass its token as resume, and its plan's Until in q. Otherwise pass "".
+func (c *Client) PlanRerun(ctx context.Context, queue string, q api.JobQuery, resume string) (*api.RerunPlan, error) {
+	if q.State == api.JobDone {
+		q.State = ""
+	}
+	body := api.RerunSelection{Contains: q.Contains, Resume: resume}
+	return call[api.RerunPlan](ctx, c, request{method: http.MethodPost, path: queuePath(queue) + "/rerun/plan?" + encodeJobQuery(q), json: body})
+}
+
+// RerunBatch publishes a copy of each of up to [api.MaxRerunBatch] done jobs, in order. It needs the admin socket. A repeat
+// with the same token stores no second copy within the queue's dedup_window. After that, ask [Client.PlanRerun] first.
+func (c *Client) RerunBatch(ctx context.Context, queue string, batch api.RerunBatch) (*api.Reruns, error) {
+	return call[api.Reruns](ctx, c, request{method: http.MethodPost, path: queuePath(queue) + "/rerun/batch", json: batch})
 }
 
 // PurgeJobs removes all waiting jobs through the app socket. The queue must allow this with app_cancel: true. Delayed

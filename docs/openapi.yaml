@@ -561,18 +561,52 @@ paths:
       parameters:
         - {$ref: "#/components/parameters/OfId"}
         - {$ref: "#/components/parameters/OfKey"}
-        - {$ref: "#/components/parameters/OfState"}
+        - {$ref: "#/components/parameters/OfReason"}
         - {$ref: "#/components/parameters/OfKind"}
-        - {name: retries, in: query, description: "only a framework's retries", schema: {type: boolean, default: false}}
-        - {name: without_paused, in: query, description: "leave out the retrying jobs that have paused between their steps", schema: {type: boolean, default: false}}
-        - {name: since, in: query, description: "only jobs that ended at this time or later; a duration such as 2h counts back from now. Not with wait, or a state that has not ended", schema: {type: string, minLength: 1}}
-        - {name: until, in: query, description: "only jobs that ended at this time or earlier; otherwise like since", schema: {type: string, minLength: 1}}
+        - {$ref: "#/components/parameters/EndedSince"}
+        - {$ref: "#/components/parameters/EndedUntil"}
+        - {$ref: "#/components/parameters/OfError"}
+        - {$ref: "#/components/parameters/OfGroup"}
+        - {$ref: "#/components/parameters/OfState"}
+        - {$ref: "#/components/parameters/OnlyRetries"}
+        - {$ref: "#/components/parameters/WithoutPaused"}
+        - {$ref: "#/components/parameters/Slowest"}
         - {$ref: "#/components/parameters/ListMax"}
         - {$ref: "#/components/parameters/After"}
-        - {$ref: "#/components/parameters/JobWait"}
         - {$ref: "#/components/parameters/WithPayload"}
+        - {$ref: "#/components/parameters/JobWait"}
       responses:
         "200": {description: "of an id, and from the history: newest first. Else oldest first", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/JobList"}}}}
+        "400": {$ref: "#/components/responses/BadKey"}
+        "404": {$ref: "#/components/responses/UnknownQueue"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        default: {$ref: "#/components/responses/Other"}
+  /v1/queues/{queue}/jobs/search:
+    parameters: [{$ref: "#/components/parameters/Queue"}]
+    post:
+      operationId: searchJobs
+      tags: [jobs]
+      x-fairlead-sockets: [app, admin]
+      summary: "List the jobs whose payload has a text. On the app socket, the peer must be allowed to pull"
+      parameters:
+        - {$ref: "#/components/parameters/OfId"}
+        - {$ref: "#/components/parameters/OfKey"}
+        - {$ref: "#/components/parameters/OfReason"}
+        - {$ref: "#/components/parameters/OfKind"}
+        - {$ref: "#/components/parameters/EndedSince"}
+        - {$ref: "#/components/parameters/EndedUntil"}
+        - {$ref: "#/components/parameters/OfError"}
+        - {$ref: "#/components/parameters/OfGroup"}
+        - {$ref: "#/components/parameters/OfState"}
+        - {$ref: "#/components/parameters/OnlyRetries"}
+        - {$ref: "#/components/parameters/WithoutPaused"}
+        - {$ref: "#/components/parameters/Slowest"}
+        - {$ref: "#/components/parameters/ListMax"}
+        - {$ref: "#/components/parameters/After"}
+        - {$ref: "#/components/parameters/WithPayload"}
+      requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/Search"}}}}
+      responses:
+        "200": {description: "in the order of a list", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/JobList"}}}}
         "400": {$ref: "#/components/responses/BadKey"}
         "404": {$ref: "#/components/responses/UnknownQueue"}
         "503": {$ref: "#/components/responses/Unavailable"}
@@ -851,6 +885,53 @@ paths:
         "404": {$ref: "#/components/responses/UnknownQueue"}
         "503": {$ref: "#/components/responses/Unavailable"}
         default: {$ref: "#/components/responses/Other"}
+    post:
+      operationId: searchDeadSummary
+      tags: [dead letters]
+      x-fairlead-sockets: [admin]
+      summary: "Group the dead letters whose payload has a text"
+      parameters:
+        - {$ref: "#/components/parameters/OfId"}
+        - {$ref: "#/components/parameters/OfKey"}
+        - {$ref: "#/components/parameters/OfReason"}
+        - {$ref: "#/components/parameters/OfKind"}
+        - {$ref: "#/components/parameters/DiedSince"}
+        - {$ref: "#/components/parameters/DiedUntil"}
+        - {$ref: "#/components/parameters/OfError"}
+        - {$ref: "#/components/parameters/OfGroup"}
+        - {$ref: "#/components/parameters/ListMax"}
+      requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/Search"}}}}
+      responses:
+        "200": {description: "the largest group first", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/DeadSummary"}}}}
+        "400": {$ref: "#/components/responses/BadKey"}
+        "404": {$ref: "#/components/responses/UnknownQueue"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        default: {$ref: "#/components/responses/Other"}
+  /v1/queues/{queue}/dead/search:
+    parameters: [{$ref: "#/components/parameters/Queue"}]
+    post:
+      operationId: searchDeadLetters
+      tags: [dead letters]
+      x-fairlead-sockets: [admin]
+      summary: "List the dead letters whose payload has a text"
+      parameters:
+        - {$ref: "#/components/parameters/OfId"}
+        - {$ref: "#/components/parameters/OfKey"}
+        - {$ref: "#/components/parameters/OfReason"}
+        - {$ref: "#/components/parameters/OfKind"}
+        - {$ref: "#/components/parameters/DiedSince"}
+        - {$ref: "#/components/parameters/DiedUntil"}
+        - {$ref: "#/components/parameters/OfError"}
+        - {$ref: "#/components/parameters/OfGroup"}
+        - {$ref: "#/components/parameters/ListMax"}
+        - {$ref: "#/components/parameters/After"}
+      requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/Search"}}}}
+      responses:
+        "200": {description: "the oldest first", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/DeadList"}}}}
+        "400": {$ref: "#/components/responses/BadKey"}
+        "404": {$ref: "#/components/responses/UnknownQueue"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        default: {$ref: "#/components/responses/Other"}
   /v1/queues/{queue}/dead/{seq}:
     parameters: [{$ref: "#/components/parameters/Queue"}, {$ref: "#/components/parameters/Seq"}]
     get:
@@ -911,6 +992,7 @@ paths:
         - {$ref: "#/components/parameters/OfGroup"}
         - {$ref: "#/components/parameters/DeadPurgeMax"}
         - {$ref: "#/components/parameters/After"}
+      requestBody: {required: false, content: {application/json: {schema: {$ref: "#/components/schemas/Search"}}}}
       responses:
         "200": {description: "how many", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/DeadPurged"}}}}
         "400": {$ref: "#/components/responses/BadKey"}
@@ -1020,6 +1102,42 @@ paths:
         "429": {$ref: "#/components/responses/QueueFull"}
         "503": {$ref: "#/components/responses/Unavailable"}
         "504": {$ref: "#/components/responses/OutcomeUnknown"}
+        default: {$ref: "#/components/responses/Other"}
+  /v1/queues/{queue}/rerun/plan:
+    parameters: [{$ref: "#/components/parameters/Queue"}]
+    post:
+      operationId: planRerun
+      tags: [control]
+      x-fairlead-sockets: [admin]
+      summary: "Say which of the selected done jobs to copy, so that each piece of work runs once. It changes nothing"
+      parameters:
+        - {$ref: "#/components/parameters/OfId"}
+        - {$ref: "#/components/parameters/OfKey"}
+        - {$ref: "#/components/parameters/OfKind"}
+        - {$ref: "#/components/parameters/EndedSince"}
+        - {$ref: "#/components/parameters/EndedUntil"}
+        - {$ref: "#/components/parameters/OfError"}
+      requestBody: {required: false, content: {application/json: {schema: {$ref: "#/components/schemas/RerunSelection"}}}}
+      responses:
+        "200": {description: "the plan", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/RerunPlan"}}}}
+        "400": {$ref: "#/components/responses/BadKey"}
+        "404": {$ref: "#/components/responses/UnknownQueue"}
+        "409": {$ref: "#/components/responses/NotRerunnable"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        default: {$ref: "#/components/responses/Other"}
+  /v1/queues/{queue}/rerun/batch:
+    parameters: [{$ref: "#/components/parameters/Queue"}]
+    post:
+      operationId: rerunBatch
+      tags: [control]
+      x-fairlead-sockets: [admin]
+      summary: "Publish a copy of each of the given done jobs, in order"
+      requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/RerunBatch"}}}}
+      responses:
+        "200": {description: "each job is in one of the two lists", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/Reruns"}}}}
+        "400": {$ref: "#/components/responses/BadRequest"}
+        "404": {$ref: "#/components/responses/UnknownQueue"}
+        "503": {$ref: "#/components/responses/Unavailable"}
         default: {$ref: "#/components/responses/Other"}
   /v1/queues/{queue}/cancel:
     parameters: [{$ref: "#/components/parameters/Queue"}]
@@ -1307,6 +1425,11 @@ components:
     RunningDelivery: {name: Fairlead-Delivery, in: header, schema: {type: string}, description: "the token of the running job whose handler sends this request. The job's first publishes may then exceed its tenant's share of storage. It is not stored. A token that this agent does not hold has no effect"}
     LockLimit: {name: Fairlead-Lock-Limit, in: header, schema: {$ref: "#/components/schemas/LockLimit"}}
     OfKind: {name: kind, in: query, description: of this kind only, schema: {$ref: "#/components/schemas/Kind", minLength: 1}}
+    OnlyRetries: {name: retries, in: query, description: "only a framework's retries", schema: {type: boolean, default: false}}
+    WithoutPaused: {name: without_paused, in: query, description: "leave out the retrying jobs that have paused between their steps", schema: {type: boolean, default: false}}
+    EndedSince: {name: since, in: query, description: "only jobs that ended at this time or later; a duration such as 2h counts back from now. Not with wait, or a state that has not ended", schema: {type: string, minLength: 1}}
+    EndedUntil: {name: until, in: query, description: "only jobs that ended at this time or earlier; otherwise like since", schema: {type: string, minLength: 1}}
+    Slowest: {name: slowest, in: query, description: "only this many ended jobs: those whose last attempt took longest, the longest first. Not with max or after", schema: {type: integer, format: int64, minimum: 1, maximum: 1000}}
     OfReason: {name: reason, in: query, description: "given up for this reason only", schema: {enum: [max_attempts, rejected, evicted, revived]}}
     DiedSince: {name: since, in: query, description: "died at this time or later; a duration such as 2h counts back from now", schema: {type: string, minLength: 1}}
     DiedUntil: {name: until, in: query, description: "died at this time or earlier; a duration such as 2h counts back from now", schema: {type: string, minLength: 1}}
@@ -2166,6 +2289,13 @@ components:
         jobs: {type: array, items: {$ref: "#/components/schemas/Job"}}
         next: {type: string, description: absent on the last page}
         note: {type: string, description: why an empty list may lack ended jobs}
+        unsearched: {type: integer, format: int64, description: "the jobs that a search has passed over, because it could not read their payload"}
+    Search:
+      type: object
+      required: [contains]
+      properties:
+        contains: {$ref: "#/components/schemas/SearchText"}
+    SearchText: {type: string, minLength: 1, maxLength: 1024, description: "the payload has this text, in any case, after decompression and without JSON's escapes. Of a framework's task, only the arguments count"}
     PeekList:
       type: object
       required: [messages]
@@ -2323,6 +2453,9 @@ components:
         seq: {type: integer, format: int64}
         id: {type: string, description: "instead of seq: the newest ended job with this id"}
         key: {type: string, description: "the tenant of id; needed if several tenants have that id"}
+        token: {$ref: "#/components/schemas/RerunToken"}
+        resume: {type: boolean, description: "an earlier request with the token may have stored the copy, so search for it. That also works after dedup_window"}
+    RerunToken: {type: string, pattern: "^[A-Za-z0-9_-]{1,64}$", description: "chosen by the caller. Within dedup_window, a job gets one copy for each token"}
     Rerun:
       type: object
       required: [queue, of, seq]
@@ -2330,6 +2463,45 @@ components:
         queue: {type: string}
         of: {type: integer, format: int64, description: the done job}
         seq: {type: integer, format: int64, description: its copy}
+        duplicate: {type: boolean, description: an earlier request with the token has stored the copy}
+    RerunSelection:
+      type: object
+      properties:
+        contains: {$ref: "#/components/schemas/SearchText"}
+        resume: {$ref: "#/components/schemas/RerunToken"}
+    RerunPlan:
+      type: object
+      required: [seqs, skipped]
+      properties:
+        seqs: {type: array, items: {type: integer, format: int64}, description: the oldest first}
+        skipped: {type: array, items: {$ref: "#/components/schemas/SkippedRerun"}}
+        until: {type: string, format: date-time, description: "when the last selected job ended. Pass it as until to resume the run"}
+        unsearched: {type: integer, format: int64, description: "the jobs that a search has passed over, because it could not read their payload"}
+    SkippedRerun:
+      type: object
+      required: [seq, reason, message]
+      properties:
+        seq: {type: integer, format: int64}
+        reason: {enum: [copied, same_job, in_chain, refused], description: "the resumed run has copied it; a later rerun or retry is selected too; another task's chain runs it; it cannot run again"}
+        message: {type: string}
+    RerunBatch:
+      type: object
+      required: [seqs, token]
+      properties:
+        seqs: {type: array, minItems: 1, maxItems: 100, items: {type: integer, format: int64}}
+        token: {$ref: "#/components/schemas/RerunToken"}
+    Reruns:
+      type: object
+      required: [jobs, failed]
+      properties:
+        jobs: {type: array, items: {$ref: "#/components/schemas/Rerun"}}
+        failed: {type: array, items: {$ref: "#/components/schemas/FailedRerun"}}
+    FailedRerun:
+      type: object
+      required: [seq, error]
+      properties:
+        seq: {type: integer, format: int64}
+        error: {$ref: "#/components/schemas/Error"}
     Woken:
       type: object
       required: [woken]
@@ -2445,6 +2617,7 @@ components:
       properties:
         dead: {type: array, items: {$ref: "#/components/schemas/DeadLetter"}}
         total: {type: integer, format: int64, description: "of the queue, whatever the filters"}
+        unsearched: {type: integer, format: int64, description: "the jobs that a search has passed over, because it could not read their payload"}
         next: {type: string, description: absent on the last page}
     DeadRetry:
       type: object
@@ -2466,6 +2639,7 @@ components:
         until: {description: "with id or all. A string: died at this time or earlier, written like since. A number: an earlier answer's until, which keeps within that time"}
         error: {type: string, minLength: 1, description: "with id or all: the last error contains this text"}
         group: {type: string, pattern: "^[0-9a-f]{16}$", description: "with id or all: in this group of the summary"}
+        contains: {$ref: "#/components/schemas/SearchText"}
     DeadRetried:
       type: object
       required: [retried, failed]
@@ -2501,6 +2675,7 @@ components:
         groups: {type: array, items: {$ref: "#/components/schemas/DeadGroup"}}
         groups_total: {type: integer, format: int64, description: with those that max left out}
         matched: {type: integer, format: int64, description: "the dead letters in all groups, listed or not"}
+        unsearched: {type: integer, format: int64, description: "the jobs that a search has passed over, because it could not read their payload"}
     DeadGroup:
       type: object
       required: [id, kind, error, count, tenants, keys, first_at, last_at]

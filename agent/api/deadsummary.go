@@ -14,6 +14,8 @@ type DeadSummary struct {
 	Groups      []DeadGroup `json:"groups"`       // the largest group first; ties go to the oldest
 	GroupsTotal int         `json:"groups_total"` // the number of groups, including those beyond Max
 	Matched     uint64      `json:"matched"`      // the number of dead letters in all groups, listed or not
+	// Unsearched is like [JobList.Unsearched].
+	Unsearched int `json:"unsearched,omitempty"`
 }
 
 // DeadGroup summarizes the dead letters that have the same kind and a similar last error. Errors are similar if their

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/textproto"
-	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -16,7 +15,6 @@ import (
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/internal/base/parse"
-	"github.com/fairlead/fairlead/internal/base/period"
 )
 
 const defaultPage = 100
@@ -33,6 +31,9 @@ type history struct {
 	steps    []api.Step
 	output   api.JSON
 	dropped  bool // the worker could not send the output
+
+	original   uint64 // of a rerun's copy: the sequence of the first job
+	rerunToken string
 
 	deadReason string
 	endedAt    time.Time
@@ -249,58 +250,14 @@ func (q *queue) job(_ http.ResponseWriter, r *http.Request, names []string) (any
 	return found[0], nil
 }
 
-func (q *queue) jobs(_ http.ResponseWriter, r *http.Request, _ []string) (any, *api.Error) {
-	query := r.URL.Query()
-	if query.Has("id") {
-		query.Set("id", textproto.TrimString(query.Get("id")))
-	}
-	state := api.JobState(query.Get("state"))
-	if state != "" && state != api.JobPaused && !state.Valid() {
-		return nil, badRequest(fmt.Errorf("state=%q is not a job state: use one of %v", state, api.JobStates()))
-	}
-	from, err := strconv.Atoi(cmp.Or(query.Get("after"), "0"))
-	if err != nil || from < 0 {
-		return nil, badRequest(errors.New(`the after parameter is not a cursor of this list: pass the "next" value from the previous page`))
-	}
-	asked := api.JobQuery{State: state}
-	if err := period.Read(&asked, query, time.Now()); err != nil {
-		return nil, badRequest(err)
-	}
-	found := q.find(r, func(j api.Job) bool {
-		return matchesFilter(query, "id", j.ID) && matchesFilter(query, "key", j.Key) && state.Selects(&j) &&
-			matchesFilter(query, "kind", j.Kind) && (j.Retry || query.Get("retries") != "true") &&
-			(j.ShownState() != api.JobPaused || query.Get("without_paused") != "true") && period.Selects(asked.Since, asked.Until, &j)
-	})
-	if query.Has("id") {
-		slices.Reverse(found)
-	} else {
-		for i := range found {
-			found[i].Steps, found[i].StepsCost, found[i].WaitingFor = nil, 0, nil // lists omit them
-			if found[i].PayloadNote = ""; found[i].State == api.JobDone {
-				found[i].SetContent(&api.Content{})
-			}
-		}
-	}
-	size, _ := strconv.Atoi(query.Get("max"))
-	size = cmp.Or(max(size, 0), defaultPage)
-	out := api.JobList{Jobs: found[min(from, len(found)):]}
-	if len(out.Jobs) > size {
-		out.Jobs = out.Jobs[:size]
-		out.Next = strconv.Itoa(from + size)
-	}
-	return out, nil
-}
-
-// matchesFilter reports whether the query parameter name is absent or equal to value.
-func matchesFilter(query url.Values, name, value string) bool {
-	return !query.Has(name) || query.Get(name) == value
-}
-
-// changeJobs handles the jobs/purge and jobs/cancel routes. An app cancels one job, so an id without a key means the
+// changeJobs handles the jobs/purge, jobs/search and jobs/cancel routes. An app cancels one job, so an id without a key means the
 // job without a tenant.
 func (q *queue) changeJobs(w http.ResponseWriter, r *http.Request, names []string) (any, *api.Error) {
-	if names[1] == "purge" {
+	switch names[1] {
+	case "purge":
 		return q.purge(w, r, names[:1])
+	case "search":
+		return q.jobs(w, r, names[:1])
 	}
 	var in api.CancelRequest
 	if err := json.NewDecoder(r.Body).Decode(&in); err != nil {

@@ -52,6 +52,7 @@ func (a *Agent) routes(q *queue) map[string]handler {
 		"POST queues/*/resume":             q.pause,
 		"POST queues/*/wake":               q.wake,
 		"POST queues/*/rerun":              q.rerun,
+		"POST queues/*/rerun/*":            q.rerunMany,
 		"POST queues/*/purge":              q.purge,
 		"POST queues/*/kinds/*/pause":      q.pauseKind,
 		"POST queues/*/kinds/*/resume":     q.pauseKind,

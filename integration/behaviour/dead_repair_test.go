@@ -3,7 +3,6 @@
 package behaviour
 
 import (
-	"crypto/sha256"
 	"encoding/json"
 	"fmt"
 	"net/url"
@@ -130,9 +129,7 @@ func TestErrorsThatDifferInNumbersAreOneGroup(t *testing.T) {
 	harness.Equal(t, "the groups", fmt.Sprintf("%d|%d|%s|%s", summary.GroupsTotal, g.Count, g.Error, g.Pattern), "4|3|endpoint 17 not found|endpoint <*> not found")
 	harness.WantText(t, a.MustRun("dead", "summary", "q"), "endpoint <*> not found")
 
-	ofOlderAgent := fmt.Sprintf("%.8x", sha256.Sum256([]byte("endpoint 17 not found\nhook")))
-	harness.WantText(t, a.MustRun("dead", "purge", "q", "--group", ofOlderAgent), `{"purged":1}`)
-	harness.WantText(t, a.MustRun("dead", "retry", "q", "--group", g.ID), `"retried":2,`)
+	harness.WantText(t, a.MustRun("dead", "retry", "q", "--group", g.ID), `"retried":3,`)
 	harness.Equal(t, "what is left", strings.ReplaceAll(deadKeys(a), " ", ""), "def")
 }
 

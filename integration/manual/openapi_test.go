@@ -159,6 +159,10 @@ func (c *caller) rerunning(a *harness.Agent) {
 	c.call(200, "GET", q+"/jobs?since=1h", "")
 	c.call(201, "POST", q+"/rerun", fmt.Sprintf(`{"seq":%d}`, seq))
 	c.call(400, "POST", q+"/rerun", "{}")
+	c.call(200, "POST", q+"/jobs/search?slowest=3", `{"contains":"input"}`)
+	c.call(200, "POST", q+"/rerun/plan?since=1h", `{"contains":"input","resume":"t"}`)
+	c.call(200, "POST", q+"/rerun/batch", fmt.Sprintf(`{"seqs":[%d,1],"token":"t"}`, seq))
+	c.call(201, "POST", q+"/rerun", fmt.Sprintf(`{"seq":%d,"token":"t","resume":true}`, seq))
 }
 
 func (c *caller) publishing() {
@@ -318,6 +322,8 @@ func (c *caller) controlling() {
 	seq := dead.Dead[0].Seq
 	c.call(200, "GET", fmt.Sprintf("%s/dead/%d", q, seq), "")
 	c.call(200, "GET", q+"/dead/summary?since=1h", "")
+	c.call(200, "POST", q+"/dead/search", `{"contains":"x"}`)
+	c.call(200, "POST", q+"/dead/summary", `{"contains":"x"}`)
 	c.call(400, "GET", q+"/dead/summary?reason=timeout", "")
 	c.call(200, "POST", q+"/dead/retry", `{"all":true,"since":"2h","until":"1h","error":"timeout"}`)
 	c.call(200, "POST", q+"/dead/purge?until=1h&error=timeout&max=10", "")

@@ -34,7 +34,7 @@ type Publication struct {
 	// Dedup says when a repeated ID is a duplicate. "" is like api.DedupWindow, except that a delayed job and an
 	// undelayed job are never duplicates of each other.
 	Dedup     api.Dedup
-	Once      string // the token of this publish, or ""; see [api.OnceHeader]. It needs an ID, and excludes Replace
+	Once      string // the token of this publish, or ""; see [api.OnceHeader]. It excludes Replace
 	Kind      string // what the job does; may be ""
 	Lock      string // the decoded name of the job's lock; "" means none
 	LockLimit int    // the job first starts only while its lock has fewer holders; 0 means 1
@@ -91,6 +91,7 @@ type Receipt struct {
 	// stored. Otherwise, and with PublishAsync, it is the requested level.
 	Level     int
 	Duplicate bool // an earlier job has the same id; Seq or Delayed refers to that job
+	Held      bool // the duplicate is an unfinished job that holds the id, and no repeat of a token
 	Grouped   bool // the write shared a disk sync with other messages
 }
 
@@ -158,20 +159,18 @@ func (c *Client) generateID() []string {
 // A job that must not be deduplicated against other jobs still gets a message id, which is generated. That id keeps the
 // job from being stored twice if its write times out and is retried.
 func (c *Client) setIDHeaders(h nats.Header, p *Publication, keyToken string) {
-	if p.ID == "" {
-		h[headers.MsgID] = c.generateID()
-		return
-	}
-	h[headers.ID] = []string{p.ID}
-	if p.Dedup != "" && p.Dedup != api.DedupWindow {
-		h[headers.Dedup] = []string{string(p.Dedup)}
+	if p.ID != "" {
+		h[headers.ID] = []string{p.ID}
+		if p.Dedup != "" && p.Dedup != api.DedupWindow {
+			h[headers.Dedup] = []string{string(p.Dedup)}
+		}
 	}
 	if p.Once != "" {
 		h[headers.MsgID] = []string{onceID(keyToken, p.Once)}
 		return
 	}
 	// A replacing job keeps its id, because it finds its predecessor through JetStream's duplicate response.
-	if headers.DedupOf(h) != api.DedupWindow && !p.Replace {
+	if p.ID == "" || headers.DedupOf(h) != api.DedupWindow && !p.Replace {
 		h[headers.MsgID] = c.generateID()
 		return
 	}

@@ -84,7 +84,9 @@ func (j *publishOp) storeUnlessHeld(store func() (Receipt, error)) (Receipt, err
 	}
 	switch {
 	case holder != nil:
-		return duplicateReceiptOf(holder), nil
+		r := duplicateReceiptOf(holder)
+		r.Held = true
+		return r, nil
 	case err != nil:
 		go j.releaseID(reservation) // the leader may have reserved the id, and its response was lost
 		return Receipt{}, err

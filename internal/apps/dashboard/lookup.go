@@ -13,7 +13,7 @@ import (
 	"github.com/fairlead/fairlead/internal/apps/taskoutput"
 	"github.com/fairlead/fairlead/internal/base/names"
 	"github.com/fairlead/fairlead/internal/base/parse"
-	"github.com/fairlead/fairlead/internal/base/period"
+	"github.com/fairlead/fairlead/internal/base/selection"
 )
 
 const (
@@ -61,14 +61,18 @@ func (h *handler) serveTenant(w http.ResponseWriter, r *http.Request) {
 }
 
 // serveJobs handles /jobs?queue=. It responds with one job if the "seq" parameter is given. Otherwise it responds with
-// a page of jobs, filtered by the parameters "id", "key", "kind", "state", "retries", "since", "until" and "after".
+// a page of jobs, filtered by the parameters "id", "key", "kind", "retries" and "after", and those of [selection.Read].
 //
 // Only a signed-in visitor gets a job's errors. Output and progress are as sensitive as its payload, so only an
 // operator gets them, and only in a lookup by "seq".
 func (h *handler) serveJobs(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), lookupTimeout)
 	defer cancel()
-	query := r.URL.Query()
+	query, who := r.URL.Query(), h.identify(r)
+	if !who.signedIn() && (query.Has("error") || query.Has("group")) {
+		http.Error(w, "only a visitor who has signed in can select jobs by their errors", http.StatusForbidden)
+		return
+	}
 	list, err := h.findJobs(ctx, query)
 	if err != nil {
 		writeError(w, err)
@@ -78,7 +82,6 @@ func (h *handler) serveJobs(w http.ResponseWriter, r *http.Request) {
 	if query.Has("seq") && len(list.Jobs) == 1 {
 		page.LetterGone = h.letterGone(ctx, query.Get("queue"), &list.Jobs[0])
 	}
-	who := h.identify(r)
 	for i := range list.Jobs {
 		job := &list.Jobs[i]
 		if !who.signedIn() {
@@ -107,14 +110,12 @@ func (h *handler) findJobs(ctx context.Context, query url.Values) (*api.JobList,
 	if query.Has("seq") {
 		return h.findOne(ctx, queue, query.Get("seq"))
 	}
-	q := api.JobQuery{ID: query.Get("id"), Kind: query.Get("kind"), State: api.JobState(query.Get("state")), After: query.Get("after"), Max: jobsPerPage}
-	q.Retries = query.Get("retries") == "true"
-	q.WithoutPaused = q.State == api.JobRetrying
-	if q.State != "" && q.State != api.JobPaused && !q.State.Valid() {
-		return nil, badRequest("state=%.64q is not a job state: use one of %v", q.State, append(api.JobStates(), api.JobPaused))
-	}
-	if err := period.Read(&q, query, time.Now()); err != nil {
+	q := api.JobQuery{ID: query.Get("id"), Kind: query.Get("kind"), After: query.Get("after"), Retries: query.Get("retries") == "true"}
+	if err := selection.Read(&q, query, time.Now()); err != nil {
 		return nil, badRequest("%v", err)
+	}
+	if q.WithoutPaused = q.State == api.JobRetrying; q.Slowest == 0 {
+		q.Max = jobsPerPage
 	}
 	if query.Has("key") {
 		q.Key = new(query.Get("key"))

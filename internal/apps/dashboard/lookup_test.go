@@ -52,6 +52,9 @@ func TestJobLookups(t *testing.T) {
 		{viewer, "queue=orders&seq=18", "set history", 200, 0},
 		{viewer, "queue=orders&seq=x", `seq="x"`, 400, 0},
 		{viewer, "queue=orders&state=x", `state="x"`, 400, 0},
+		{viewer, "queue=orders&error=sec", "signed in", 403, 0},
+		{viewer, "queue=orders&group=0123456789abcdef", "signed in", 403, 0},
+		{viewer, "queue=orders&slowest=25", "order-17", 200, 0},
 		{viewer, "queue=x", `no queue "x"`, 400, 0},
 	} {
 		answer, err := c.browser.Get(a.URL() + "jobs?" + c.query)

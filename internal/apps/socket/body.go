@@ -158,15 +158,24 @@ func decodeStrict(text []byte, into any) error {
 // readCommand reads a small JSON request body, and unmarshals it into the given pointer. Unknown fields are errors. The
 // hint argument shows a valid body, and is added to the error messages.
 func (x *exchange) readCommand(into any, hint string) error {
+	return x.decodeCommand(into, hint, false)
+}
+
+// readOptionalCommand is like readCommand, but also accepts an empty body.
+func (x *exchange) readOptionalCommand(into any, hint string) error {
+	return x.decodeCommand(into, hint, true)
+}
+
+func (x *exchange) decodeCommand(into any, hint string, optional bool) error {
 	text, err := x.readBody(maxCommandBytes, func() *api.Error { return badRequest("the body is limited to %d bytes: %s", maxCommandBytes, hint) })
-	if err != nil {
+	if err != nil || optional && len(bytes.TrimSpace(text)) == 0 {
 		return err
 	}
 	if err := decodeStrict(text, into); err != nil {
 		return badRequest("the body cannot be read (%s): %s", err.Error(), hint)
 	}
 	if x.change != nil {
-		x.change.command = text
+		x.change.command = withoutSearchText(text)
 	}
 	return nil
 }

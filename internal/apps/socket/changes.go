@@ -48,7 +48,7 @@ func (x *exchange) contextWithReason() (context.Context, error) {
 // logChange logs who asked for the change, the route, and the status of the response.
 func (x *exchange) logChange(status int) {
 	fields := []any{"by", cmp.Or(x.change.Name, "unknown"), "route", x.r.Method + " " + excerpt(x.r.URL.EscapedPath(), maxLogged), "status", status}
-	if query := x.r.URL.RawQuery; query != "" {
+	if query := x.r.URL.RawQuery; query != "" && !x.r.URL.Query().Has("contains") { // that request was refused, and the text is private
 		fields = append(fields, "query", excerpt(query, maxLogged))
 	}
 	if len(x.change.command) > 0 {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/internal/base/parse"
+	"github.com/fairlead/fairlead/internal/base/selection"
 	"github.com/fairlead/fairlead/internal/nats/wire"
 )
 
@@ -21,7 +22,7 @@ var errNoDeadLetters = newError(api.CodeNotFound, "this agent cannot summarise d
 
 // handleListDead returns a page of the queue's dead letters that match the request's filters.
 func (x *exchange) handleListDead() (any, error) {
-	q, err := x.query.deadQuery(100)
+	q, err := x.readDeadQuery()
 	if err != nil {
 		return nil, err
 	}
@@ -30,7 +31,7 @@ func (x *exchange) handleListDead() (any, error) {
 
 // handleDeadSummary returns a summary of the queue's matching dead letters, in groups.
 func (x *exchange) handleDeadSummary() (any, error) {
-	q, err := x.query.deadQuery(100)
+	q, err := x.readDeadQuery()
 	if err != nil {
 		return nil, err
 	}
@@ -74,12 +75,16 @@ func (x *exchange) parseDeadSeq() (uint64, error) {
 // handlePurgeDead deletes the dead letters that match the request's filters. If the request selects a whole queue or a
 // whole tenant, they are deleted in one operation instead of one by one.
 func (x *exchange) handlePurgeDead() (any, error) {
-	switch q, err := x.query.deadQuery(0); {
+	q, err := x.query.deadQuery(0)
+	if err == nil {
+		q.Contains, err = x.readOptionalSearch()
+	}
+	switch {
 	case err != nil:
 		return nil, err
 	// A listing treats an empty reason as no filter, but that must not widen a purge.
 	case x.query.Has("reason") && q.Reason == "":
-		return nil, unknownReason("")
+		return nil, badRequest("%v", selection.UnknownReason(""))
 	case q == api.DeadQuery{}:
 		return x.Agent.PurgeDead(x.r.Context(), x.queue.Name)
 	case q == api.DeadQuery{Key: q.Key}:
@@ -95,7 +100,7 @@ func (x *exchange) handlePurgeDead() (any, error) {
 // response has that error and its HTTP status.
 func (x *exchange) handleRetryDead() (any, error) {
 	const hint = `send {"seqs":[17,18]}, {"id":"order-17"} or {"all":true}. To change the priority of the retried jobs, add "priority". ` +
-		`With "id" or "all", you can also add these filters: "key", "reason", "kind", "since", "until", "error" and "group"`
+		`With "id" or "all", you can also add these filters: "key", "reason", "kind", "since", "until", "error", "group" and "contains"`
 	var body deadRetryBody
 	if err := x.readCommand(&body, hint); err != nil {
 		return nil, err
@@ -109,7 +114,7 @@ func (x *exchange) handleRetryDead() (any, error) {
 	case len(r.Seqs) > maxDead:
 		return nil, badRequest("the seqs field can list at most %d sequence numbers: send fewer, or use {\"all\":true}", maxDead)
 	case len(r.Seqs) > 0 && (r.Query() != api.DeadQuery{} || r.Max != 0 || r.From != 0 || r.Until != 0 || !r.FailedUntil.IsZero()):
-		return nil, badRequest(`"seqs" cannot be combined with filters or paging: remove "key", "reason", "kind", "since", "until", "error", "group", "max" and "from"`)
+		return nil, badRequest(`"seqs" cannot be combined with filters or paging: remove "key", "reason", "kind", "since", "until", "error", "group", "contains", "max" and "from"`)
 	case r.Max < 0:
 		return nil, badRequest(`"max" cannot be negative: use 0 for no limit`)
 	}

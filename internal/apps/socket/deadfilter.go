@@ -3,63 +3,28 @@ package socket
 import (
 	"encoding/json"
 	"net/url"
-	"regexp"
-	"slices"
 	"strconv"
-	"strings"
-	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/internal/base/parse"
 )
 
-var groupIDPattern = regexp.MustCompile(`^[0-9a-f]{16}$`)
-
-// withDeadFilters returns the names of the query parameters that filter dead letters, followed by the given extra
-// names.
-func withDeadFilters(others ...string) []string {
-	return append([]string{"id", "key", "reason", "kind", "since", "until", "error", "group"}, others...)
-}
-
-// deadQuery parses and validates the query parameters that filter dead letters. It rejects an empty filter, which
-// probably comes from an unset variable and would select everything. The exception is an empty reason, which matches
-// any reason.
+// deadQuery parses and validates the query parameters that filter dead letters. An empty reason matches any reason.
 func (p *parameters) deadQuery(defaultMax int) (api.DeadQuery, error) {
-	now := time.Now()
-	q := api.DeadQuery{
-		ID: p.id(), Key: p.key(), Reason: p.Get("reason"), Kind: p.kind(), Max: p.integer("max", 1, maxDead, defaultMax), After: p.Get("after"),
-		Since: p.timeOrAgo("since", now), Until: p.timeOrAgo("until", now), Error: p.Get("error"), Group: p.Get("group"),
-	}
-	switch {
-	case p.err != nil:
-		return q, p.err
-	case q.Reason != "" && !slices.Contains(api.DeadReasons(), q.Reason):
-		return q, unknownReason(q.Reason)
-	case p.Has("error") && q.Error == "":
-		return q, badRequest(`the "error" filter is empty: give a part of the error's text, or leave the filter out`)
-	case p.Has("group") && !groupIDPattern.MatchString(q.Group):
-		return q, badRequest("group=%.64q is not the id of a group: use an id from the summary of dead letters", q.Group)
-	case !q.Until.IsZero() && q.Since.After(q.Until):
-		return q, badRequest("the \"since\" time (%s) is after the \"until\" time (%s), so nothing can match", q.Since.UTC().Format(time.RFC3339), q.Until.UTC().Format(time.RFC3339))
-	}
-	return q, nil
+	limit := p.integer("max", 1, maxDead, defaultMax)
+	q, err := p.jobQuery(api.JobQuery{})
+	return api.DeadQuery{
+		ID: q.ID, Key: q.Key, Reason: q.Reason, Kind: q.Kind, Since: q.Since, Until: q.Until, Error: q.Error, Group: q.Group, Max: limit, After: q.After,
+	}, err
 }
 
-func unknownReason(reason string) error {
-	return badRequest(`the reason %.64q is unknown: use one of %s. To select by the text of the error, use the "error" filter`, reason, strings.Join(api.DeadReasons(), ", "))
-}
-
-// timeOrAgo parses the named parameter as a time, or as a duration before now. It returns the zero time if the
-// parameter is absent.
-func (p *parameters) timeOrAgo(name string, now time.Time) time.Time {
-	if p.err != nil || !p.Has(name) {
-		return time.Time{}
+// readDeadQuery returns the filters of a list or a summary. A POST also searches the payloads.
+func (x *exchange) readDeadQuery() (api.DeadQuery, error) {
+	q, err := x.query.deadQuery(defaultPage)
+	if err == nil {
+		q.Contains, err = x.readSearch()
 	}
-	t, err := parse.TimeOrAgo(p.Get(name), now)
-	if err != nil {
-		p.err = badRequest("%s=%.64q: %v", name, p.Get(name), err)
-	}
-	return t
+	return q, err
 }
 
 // deadRetryBody is the JSON body of a request to retry dead letters. Its fields shadow those of the embedded
@@ -70,11 +35,14 @@ type deadRetryBody struct {
 	Until json.RawMessage `json:"until"` // a time (string), or a cursor from an earlier response (number)
 	Error *string         `json:"error"`
 	Group *string         `json:"group"`
+
+	Contains searchText `json:"contains"`
 }
 
 // request validates the body's filters by the same rules as query parameters, and returns the resulting retry request.
 func (b *deadRetryBody) request() (api.DeadRetry, error) {
 	r := b.DeadRetry
+	r.Contains = string(b.Contains)
 	var until *string
 	if len(b.Until) > 0 && json.Unmarshal(b.Until, &r.Until) != nil && json.Unmarshal(b.Until, &until) != nil {
 		return r, badRequest(`"until" is not valid. Send a time or duration as a string. To continue an earlier call, send the "until" number from its response`)

@@ -3,16 +3,13 @@ package socket
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"net/textproto"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/config"
 	"github.com/fairlead/fairlead/internal/base/parse"
-	"github.com/fairlead/fairlead/internal/base/period"
 	"github.com/fairlead/fairlead/internal/nats/headers"
 )
 
@@ -70,30 +67,20 @@ func (x *exchange) awaitJob(ctx context.Context, seq uint64, wait time.Duration,
 	return job, err
 }
 
-// handleListJobs returns the jobs with a given id, or a page of the jobs that match the request's filters.
+// handleListJobs returns the jobs with a given id, or a page of the jobs that match the request's filters. A POST also
+// searches the payloads.
 func (x *exchange) handleListJobs() (any, error) {
-	q := api.JobQuery{
-		ID: x.query.id(), Key: x.query.key(), Kind: x.query.kind(), After: x.query.Get("after"),
-		State:   api.JobState(strings.ToLower(x.query.Get("state"))),
-		Max:     x.query.integer("max", 1, api.MaxJobsPage, 0),
-		Wait:    x.query.duration("wait", 0, maxWait, 0),
-		Payload: x.query.flag("payload"),
-		Retries: x.query.flag("retries"), WithoutPaused: x.query.flag("without_paused"),
+	q, err := x.query.jobQuery(api.JobQuery{
+		Max: x.query.integer("max", 1, api.MaxJobsPage, 0), Wait: x.query.duration("wait", 0, maxWait, 0), Payload: x.query.flag("payload"),
+	})
+	if err == nil {
+		q.Contains, err = x.readSearch()
 	}
-	if q.State == "canceled" {
-		q.State = api.JobCancelled
+	if err != nil {
+		return nil, err
 	}
-	switch {
-	case q.State != "" && q.State != api.JobPaused && !q.State.Valid():
-		states := strings.ReplaceAll(strings.Trim(fmt.Sprint(append(api.JobStates(), api.JobPaused)), "[]"), " ", ", ")
-		return nil, badRequest("state=%.64q is not a job state: use one of %s", x.query.Get("state"), states)
-	case q.Wait > 0 && (q.ID == "" || q.State != ""):
-		return nil, badRequest("the wait parameter needs an id, and cannot be combined with the state parameter. To wait for a job to end, give its id and leave out the state")
-	}
-	if err := period.Read(&q, x.query.Values, time.Now()); err != nil {
-		return nil, badRequest("%v", err)
-	}
-	return x.runJobQuery(q.Payload, func(ctx context.Context, overflow bool) (any, error) { return nil, x.writeJobList(ctx, q, overflow) })
+	// Whoever can search a payload can read it, one guess after another.
+	return x.runJobQuery(q.Payload || q.Contains != "", func(ctx context.Context, overflow bool) (any, error) { return nil, x.writeJobList(ctx, q, overflow) })
 }
 
 // writeJobList looks up one page of jobs, and writes it as the response. The overflow argument is true if the request
@@ -102,7 +89,7 @@ func (x *exchange) handleListJobs() (any, error) {
 func (x *exchange) writeJobList(ctx context.Context, q api.JobQuery, overflow bool) error {
 	// Lookups by id reserve no memory. They usually match few jobs, and must not wait behind large listings.
 	if q.Wait == 0 && (q.ID == "" || q.Max > 0) {
-		if err := x.reservePage(cmp.Or(q.Max, defaultPage)); err != nil {
+		if err := x.reservePage(cmp.Or(q.Slowest, q.Max, defaultPage)); err != nil {
 			return err
 		}
 	}

@@ -251,6 +251,7 @@ func TestOpenAPIHasEveryMember(t *testing.T) {
 		api.Paused{}, api.KeyWeight{}, api.Purged{}, api.CancelRequest{}, api.Cancelled{}, api.DashboardLink{}, api.QueueControls{}, api.PausedKey{}, api.SetWeight{}, api.DeadLetter{}, api.DeadList{},
 		api.PausedKind{}, api.PausedSchedule{}, api.Schedule{}, api.ScheduleList{}, api.WorkerList{}, api.Worker{}, api.WorkerJob{}, api.Charged{}, api.Signalled{}, api.SignalWait{}, api.AwaitedSignal{},
 		api.KeyPlan{}, api.KeyPlans{}, api.Tenant{}, api.Budget{}, api.Erased{}, api.Step{}, api.GiveWay{}, api.WakeRequest{}, api.Woken{}, api.RerunRequest{}, api.Rerun{},
+		api.Search{}, api.RerunSelection{}, api.RerunPlan{}, api.SkippedRerun{}, api.RerunBatch{}, api.Reruns{}, api.FailedRerun{},
 		api.KindStat{}, api.Culprit{}, api.HeldBack{},
 		api.DeadRetry{}, api.DeadRetried{}, api.DeadFailed{}, api.DeadPurged{}, api.DeadSummary{}, api.DeadGroup{}, api.Delayed{}, api.DelayedList{}, api.Overview{}, api.QueueOverview{}, api.LevelOverview{}, api.TenantOverview{}, api.TenantsOverview{}, api.Error{}, api.ErrorBody{},
 		api.Job{}, api.JobAttempt{}, api.JobList{}, api.JobWait{}, api.JobWaited{}, api.RetriedJob{}, api.TopicLine{},

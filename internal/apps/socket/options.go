@@ -30,8 +30,7 @@ type Options struct {
 	Book     *delivery.Book
 	// EndedContent returns the payload that the history keeps of an ended job, or nil and the reason. It may be nil.
 	EndedContent func(ctx context.Context, def *config.Queue, job *api.Job) (c *api.Content, why string, err error)
-	// Rerun publishes one copy of a done job. If it is nil, that call is refused.
-	Rerun func(ctx context.Context, queue string, r api.RerunRequest) (*api.Rerun, error)
+	Reruns       Reruns
 	// NoteDeliveries is called before any byte of these jobs is written to an app. It may be nil.
 	NoteDeliveries func([]delivery.Delivery)
 	// Schedules performs the API calls that manage schedules.

@@ -38,6 +38,8 @@ func (p *parameters) parse(query string, allowed []string) error {
 		switch {
 		case len(allowed) == 0:
 			return badRequest("parameter %.64q: this call takes none; remove it", name)
+		case name == "contains":
+			return badRequest("a text to search for must not be in the address, which proxies log: POST it in the body, as docs/protocol.md describes")
 		case !slices.Contains(allowed, name):
 			return badRequest("parameter %.64q is unknown here; this call takes %s", name, strings.Join(allowed, ", "))
 		case len(values) > 1:

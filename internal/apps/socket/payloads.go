@@ -53,6 +53,8 @@ func (x *exchange) pageWithPayloads(q api.JobQuery, list *api.JobList) (*api.Job
 		switch {
 		case err != nil:
 			return nil, err
+		case fit < len(list.Jobs) && q.Slowest > 0:
+			return nil, badRequest("the payloads of these jobs exceed %d MiB: ask for the slowest %d, or leave the payloads out", pageCost>>20, fit)
 		case fit < len(list.Jobs):
 			q.Max = fit
 		case current || try >= maxPayloadLookups:

@@ -85,6 +85,7 @@ func TestPayloadsAreForWhoMayPull(t *testing.T) {
 	}
 	r := newRig(t)
 	r.capsules[0].AllowUIDs = []uint32{uint32(os.Getuid()) + 1}
+	wantError(t, r.call("POST", "/v1/queues/orders/jobs/search", `{"contains":"4711"}`), http.StatusForbidden, api.CodeForbidden)
 	for _, path := range []string{"/v1/queues/orders/jobs/1?payload=", "/v1/queues/orders/jobs?id=a&payload="} {
 		wantError(t, r.call("GET", path+"true", ""), http.StatusForbidden, api.CodeForbidden)
 		wantError(t, r.call("GET", path+"please", ""), http.StatusBadRequest, api.CodeBadRequest)

@@ -88,7 +88,7 @@ func (x *exchange) writePage(list *api.JobList) {
 		list.Jobs[i] = api.Job{}
 	}
 	scratch.Reset()
-	scratch.writeValue("", api.JobList{Jobs: []api.Job{}, Next: list.Next, Note: list.Note})
+	scratch.writeValue("", api.JobList{Jobs: []api.Job{}, Next: list.Next, Note: list.Note, Unsearched: list.Unsearched})
 	scratch.WriteByte('\n')
 	add(scratch.Bytes()[len(opening):])
 

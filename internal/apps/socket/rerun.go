@@ -1,17 +1,75 @@
 package socket
 
 import (
+	"context"
 	"net/http"
+	"regexp"
 
 	"github.com/fairlead/fairlead/agent/api"
 )
 
+// Reruns publishes copies of done jobs. It is safe for concurrent use. Errors that clients can act on have the type *api.Error.
+type Reruns interface {
+	// Rerun publishes one copy of a done job.
+	Rerun(ctx context.Context, queue string, r api.RerunRequest) (*api.Rerun, error)
+	// PlanRerun says which of the done jobs that q selects should run again. resume is the token of an interrupted run, or "".
+	PlanRerun(ctx context.Context, queue string, q api.JobQuery, resume string) (*api.RerunPlan, error)
+	// RerunBatch publishes a copy of each job, in order.
+	RerunBatch(ctx context.Context, queue string, batch api.RerunBatch) (*api.Reruns, error)
+}
+
+var rerunTokenPattern = regexp.MustCompile(`^[A-Za-z0-9_-]+$`)
+
+func checkRerunToken(field, token string) error {
+	if len(token) > api.MaxRerunToken || !rerunTokenPattern.MatchString(token) {
+		return badRequest("%q must have 1 to %d of the characters A-Z a-z 0-9 _ -", field, api.MaxRerunToken)
+	}
+	return nil
+}
+
+// handlePlanRerun says which of the selected done jobs should run again. It changes nothing.
+func (x *exchange) handlePlanRerun() (any, error) {
+	q, err := x.query.jobQuery(api.JobQuery{})
+	if err != nil {
+		return nil, err
+	}
+	var body struct {
+		Contains searchText `json:"contains"`
+		Resume   string     `json:"resume"`
+	}
+	if err := x.readOptionalCommand(&body, `send nothing, or {"contains":"4711","resume":"TOKEN"} with either field`); err != nil {
+		return nil, err
+	}
+	if body.Resume != "" {
+		if err := checkRerunToken("resume", body.Resume); err != nil {
+			return nil, err
+		}
+	}
+	q.Contains = string(body.Contains)
+	return x.runJobQuery(true, func(ctx context.Context, _ bool) (any, error) {
+		return x.Reruns.PlanRerun(ctx, x.queue.Name, q, body.Resume)
+	})
+}
+
+// handleRerunBatch publishes a copy of each done job that the body names.
+func (x *exchange) handleRerunBatch() (any, error) {
+	const hint = `send {"seqs":[17,18],"token":"TOKEN"}`
+	var batch api.RerunBatch
+	if err := x.readCommand(&batch, hint); err != nil {
+		return nil, err
+	}
+	if len(batch.Seqs) == 0 || len(batch.Seqs) > api.MaxRerunBatch {
+		return nil, badRequest("the request must name 1 to %d jobs: %s", api.MaxRerunBatch, hint)
+	}
+	if err := checkRerunToken("token", batch.Token); err != nil {
+		return nil, err
+	}
+	return x.Reruns.RerunBatch(x.r.Context(), x.queue.Name, batch)
+}
+
 // handleRerun publishes one copy of the done job that the body selects.
 func (x *exchange) handleRerun() (any, error) {
 	const hint = `send {"seq":17} or {"id":"order-17","key":"acme"}`
-	if x.Rerun == nil {
-		return nil, newError(api.CodeNotFound, "this agent cannot run a job again")
-	}
 	var r api.RerunRequest
 	if err := x.readCommand(&r, hint); err != nil {
 		return nil, err
@@ -22,7 +80,12 @@ func (x *exchange) handleRerun() (any, error) {
 	if err := checkFilter(&r.ID, r.Key); err != nil {
 		return nil, err
 	}
-	done, err := x.Rerun(x.r.Context(), x.queue.Name, r)
+	if r.Token != "" || r.Resume {
+		if err := checkRerunToken("token", r.Token); err != nil {
+			return nil, err
+		}
+	}
+	done, err := x.Reruns.Rerun(x.r.Context(), x.queue.Name, r)
 	if err != nil {
 		return nil, err
 	}

@@ -2,13 +2,13 @@ package history
 
 import (
 	"bytes"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/internal/base/fastjson"
 	"github.com/fairlead/fairlead/internal/core/jobindex"
 )
 
@@ -151,18 +151,37 @@ func Position(batch uint64, index int) uint64 { return batch<<indexBits | uint64
 func BatchOf(pos uint64) uint64 { return pos >> indexBits }
 
 // Unpack decodes the job of the entry at pos from the body of its batch. Errors wrap [ErrDamaged].
-func Unpack(body []byte, pos uint64) (*api.Job, error) { return unpack[api.Job](body, pos) }
+func Unpack(body []byte, pos uint64) (*api.Job, error) { return decode[api.Job](lineAt(body, pos)) }
 
 // UnpackEntry is like [Unpack], but also decodes the job's input.
-func UnpackEntry(body []byte, pos uint64) (*Entry, error) { return unpack[Entry](body, pos) }
+func UnpackEntry(body []byte, pos uint64) (*Entry, error) { return decode[Entry](lineAt(body, pos)) }
 
-func unpack[T any](body []byte, pos uint64) (*T, error) {
-	var line []byte
-	for range pos%(1<<indexBits) + 1 {
+// Lines holds the encoded entries of a batch, for a caller that decodes many of them.
+type Lines [][]byte
+
+// Split returns the entries in the body of a batch.
+func Split(body []byte) Lines { return bytes.Split(body, []byte{'\n'}) }
+
+// Entry is like [UnpackEntry].
+func (l Lines) Entry(pos uint64) (*Entry, error) {
+	if indexOf(pos) >= len(l) {
+		return nil, ErrDamaged
+	}
+	return decode[Entry](l[indexOf(pos)])
+}
+
+func indexOf(pos uint64) int { return int(pos % (1 << indexBits)) }
+
+func lineAt(body []byte, pos uint64) (line []byte) {
+	for range indexOf(pos) + 1 {
 		line, body, _ = bytes.Cut(body, []byte{'\n'})
 	}
+	return line
+}
+
+func decode[T any](line []byte) (*T, error) {
 	decoded := new(T)
-	if err := json.Unmarshal(line, decoded); err != nil {
+	if err := fastjson.Unmarshal(line, decoded); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrDamaged, err)
 	}
 	return decoded, nil

@@ -1,26 +1,32 @@
 package deadletters
 
 import (
-	"crypto/sha256"
-	"encoding/hex"
-	"strings"
+	"context"
+	"slices"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/fairlead/fairlead/agent/api"
-	"github.com/fairlead/fairlead/internal/base/errorpattern"
+	"github.com/fairlead/fairlead/internal/base/selection"
+	"github.com/fairlead/fairlead/internal/nats/headers"
 )
 
-// Filter selects dead letters. The zero value selects all. [api.DeadQuery] describes the fields.
-type Filter struct {
-	Key    *string // nil matches every tenant
-	Reason string
-	ID     string
-	Kind   string
+const (
+	// searchPage is how many dead letters a search lists before it reads their payloads.
+	searchPage = 512
+	// searchReads is how many payloads a search reads at the same time.
+	searchReads = 8
+)
 
-	Since, Until time.Time
-	Error        string
-	Group        string
-	// FailedUntil excludes the jobs that have failed later, unless it is zero. Only [Letters.Page] applies it.
+// Filter selects dead letters. The zero value selects all.
+type Filter struct {
+	selection.Filter
+	// Contains is a text that the payload must have, or "". Each letter that meets the other conditions is then read.
+	Contains string
+	// Unsearched is called for each such letter whose payload cannot be searched. It may be nil.
+	Unsearched func(*Letter)
+	// FailedUntil excludes the jobs that have failed later, unless it is zero.
 	FailedUntil time.Time
 	// SkipRevived excludes the dead letters with the reason [api.DeadRevived].
 	SkipRevived bool
@@ -28,55 +34,56 @@ type Filter struct {
 
 // FilterOf returns the [Filter] that holds the conditions of an API query.
 func FilterOf(q api.DeadQuery) Filter {
-	return Filter{Key: q.Key, Reason: q.Reason, ID: q.ID, Kind: q.Kind, Since: q.Since, Until: q.Until, Error: q.Error, Group: q.Group}
+	return Filter{Filter: selection.OfDead(&q), Contains: q.Contains}
 }
 
-// Matches reports whether the filter selects a dead letter.
-func (f Filter) Matches(d *api.DeadLetter) bool {
-	return (f.Key == nil || *f.Key == d.Key) &&
-		(f.Reason == "" || f.Reason == d.Reason) &&
-		(!f.SkipRevived || d.Reason != api.DeadRevived) &&
-		(f.ID == "" || f.ID == d.ID) &&
-		(f.Kind == "" || f.Kind == d.Kind) &&
-		!d.DiedAt.Before(f.Since) &&
-		(f.Until.IsZero() || !d.DiedAt.After(f.Until)) &&
-		strings.Contains(d.LastError, f.Error) &&
-		(f.Group == "" || f.Group == GroupOf(d).String() || f.Group == lineGroupOf(d).String())
+// Matches reports whether a dead letter meets all conditions except Contains.
+func (f *Filter) Matches(d *Letter) bool {
+	return f.SelectsLetter(&d.DeadLetter) && (!f.SkipRevived || d.Reason != api.DeadRevived) && (f.FailedUntil.IsZero() || !d.FailedAt.After(f.FailedUntil))
 }
 
-// GroupID identifies a group of dead letters that have the same job kind and the same error [Pattern]. It is a hash, so
-// a caller can count groups without keeping their text, and can name a group whose error is empty or too long to type.
-type GroupID [8]byte
-
-// GroupOf returns the id of a dead letter's group, which it derives from the job's kind and the [Pattern] of its last
-// error.
-func GroupOf(d *api.DeadLetter) GroupID {
-	line := FirstLine(d.LastError)
-	if pattern := errorpattern.Of(line); pattern != line {
-		// The newline distinguishes a pattern from a literal line with the same text, so no id names both.
-		return groupID("\n"+pattern, d.Kind)
+// search calls visit for each dead letter that matches a filter with a text, starting at the given position, until visit
+// returns false. It ignores the letters that are stored after it has started.
+func (l *Letters) search(ctx context.Context, queue string, f Filter, from uint64, visit func(*Letter) bool) error {
+	text := selection.NewText(f.Contains)
+	f.Contains = ""
+	last, err := l.Last(ctx, queue)
+	for err == nil && from <= last {
+		var page []*Letter
+		if page, err = l.Page(ctx, queue, f, from, searchPage); err != nil || len(page) == 0 {
+			break
+		}
+		from = page[len(page)-1].Position + 1
+		for letters := range slices.Chunk(slices.DeleteFunc(page, func(d *Letter) bool { return d.Position > last }), searchReads) {
+			outcomes, err := l.searchAll(ctx, queue, letters, text)
+			if err != nil {
+				return err
+			}
+			for i, d := range letters {
+				if outcomes[i] == selection.Unsearched && f.Unsearched != nil {
+					f.Unsearched(d)
+				}
+				if outcomes[i] == selection.Present && !visit(d) {
+					return nil
+				}
+			}
+		}
 	}
-	return groupID(line, d.Kind)
+	return err
 }
 
-// lineGroupOf computes a dead letter's group id in the way that version 0.5.0 did, from the exact first line of the
-// error. Filters still accept these old ids, so that an id from a script or from an older agent's summary selects the
-// same dead letters as before.
-func lineGroupOf(d *api.DeadLetter) GroupID { return groupID(FirstLine(d.LastError), d.Kind) }
-
-func groupID(text, kind string) GroupID {
-	sum := sha256.Sum256([]byte(text + "\n" + kind)) // the kind has no newline, so the two cannot be confused
-	return GroupID(sum[:])
-}
-
-// Pattern returns the first line of an error without its numbers and ids.
-func Pattern(text string) string { return errorpattern.Of(FirstLine(text)) }
-
-// String returns the id as 16 hexadecimal digits.
-func (id GroupID) String() string { return hex.EncodeToString(id[:]) }
-
-// FirstLine returns the first non-blank line of an error's text, without leading and trailing white space.
-func FirstLine(text string) string {
-	line, _, _ := strings.Cut(strings.TrimSpace(text), "\n")
-	return strings.TrimSpace(line)
+// searchAll reads and searches the payloads of the letters in parallel. A letter that is gone lacks the text.
+func (l *Letters) searchAll(ctx context.Context, queue string, letters []*Letter, text selection.Text) ([]selection.Outcome, error) {
+	outcomes := make([]selection.Outcome, len(letters))
+	var reads errgroup.Group
+	for i, listed := range letters {
+		reads.Go(func() error {
+			d, err := l.At(ctx, queue, listed.Position)
+			if d != nil {
+				outcomes[i] = headers.Search(text, d.header, d.data)
+			}
+			return err
+		})
+	}
+	return outcomes, reads.Wait()
 }

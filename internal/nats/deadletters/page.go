@@ -35,12 +35,15 @@ func (l *Letters) Page(ctx context.Context, queue string, f Filter, from uint64,
 	if limit <= 0 {
 		return nil, nil
 	}
-	err = l.walk(ctx, queue, f.Key, from, limit, l.parse, func(d *Letter) bool {
-		if f.Matches(&d.DeadLetter) && (f.FailedUntil.IsZero() || !d.FailedAt.After(f.FailedUntil)) {
-			page = append(page, d)
-		}
+	add := func(d *Letter) bool {
+		page = append(page, d)
 		return len(page) < limit
-	})
+	}
+	if f.Contains != "" {
+		err = l.search(ctx, queue, f, from, add)
+	} else {
+		err = l.walk(ctx, queue, f.Key, from, limit, l.parse, func(d *Letter) bool { return !f.Matches(d) || add(d) })
+	}
 	return page, err
 }
 
@@ -48,6 +51,12 @@ func (l *Letters) Page(ctx context.Context, queue string, f Filter, from uint64,
 // memory, and skips dead letters that are stored after it has started. For speed, it may cut each error text after the
 // first line. Errors wrap [wire.ErrUnavailable] or [names.ErrInvalidKey].
 func (l *Letters) Each(ctx context.Context, queue string, f Filter, visit func(*Letter)) error {
+	if f.Contains != "" {
+		return l.search(ctx, queue, f, 1, func(d *Letter) bool {
+			visit(d)
+			return true
+		})
+	}
 	last, err := l.Last(ctx, queue)
 	if err != nil {
 		return err
@@ -57,7 +66,7 @@ func (l *Letters) Each(ctx context.Context, queue string, f Filter, visit func(*
 		parse = l.parse
 	}
 	return l.walk(ctx, queue, f.Key, 1, maxScanSize, parse, func(d *Letter) bool {
-		if d.Position <= last && f.Matches(&d.DeadLetter) {
+		if d.Position <= last && f.Matches(d) {
 			visit(d)
 		}
 		return d.Position < last

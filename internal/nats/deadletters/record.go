@@ -5,6 +5,8 @@ import (
 	"strings"
 
 	"github.com/tidwall/gjson"
+
+	"github.com/fairlead/fairlead/internal/base/selection"
 )
 
 // errorMember starts the last JSON member of a record that has an error. It cannot occur inside a JSON string, where
@@ -33,7 +35,7 @@ func parseRecord(text string) (r record, ok bool) {
 func withFirstLine(text string) string {
 	head, quoted, _ := strings.Cut(text, errorMember)
 	line, _, found := strings.Cut(quoted, `\n`)
-	if line += `"`; !found || !strings.HasSuffix(quoted, `"}`) || !gjson.Valid(line) || FirstLine(gjson.Parse(line).Str) == "" {
+	if line += `"`; !found || !strings.HasSuffix(quoted, `"}`) || !gjson.Valid(line) || selection.FirstLine(gjson.Parse(line).Str) == "" {
 		return text
 	}
 	return head + errorMember + line + "}"

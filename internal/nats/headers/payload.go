@@ -8,6 +8,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/internal/base/payload"
+	"github.com/fairlead/fairlead/internal/base/selection"
 )
 
 // compressionOverhead is about how many bytes the two headers of a compressed payload take in the stream.
@@ -54,4 +55,14 @@ func Show(data []byte, f Fields, limit int64) api.Content {
 	}
 	c.Data, c.DataBase64 = api.Text(plain)
 	return c
+}
+
+// Search looks for a text in the payload of a stored message, which it decompresses if necessary.
+func Search(text selection.Text, h nats.Header, data []byte) selection.Outcome {
+	f := ReadOwn(h)
+	plain, err := Expand(data, f.Compressed, f.Size, 0)
+	if err != nil {
+		return selection.Unsearched
+	}
+	return text.In(plain)
 }

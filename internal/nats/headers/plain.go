@@ -90,7 +90,7 @@ func Unheeded(name, value string) (err error) {
 	is := func(known string) bool { return strings.EqualFold(name, known) }
 	switch {
 	case is(ID), is(Plan), is(sizeHeader), is(Delayed), is(Published), is(StandIn), is(Steps), hasPrefixFold(name, originPrefix), applicationName(name) != "":
-	case is(Stored), is(Revived):
+	case is(Stored), is(Revived), is(RerunOf):
 	case is("Fairlead-Dead"): // a source has copied a dead letter
 	case is(Weight):
 		_, err = parse.Weight(value)

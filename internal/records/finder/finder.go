@@ -12,6 +12,7 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/config"
 	"github.com/fairlead/fairlead/internal/base/names"
+	"github.com/fairlead/fairlead/internal/base/selection"
 	"github.com/fairlead/fairlead/internal/leader"
 	"github.com/fairlead/fairlead/internal/records/tracker"
 )
@@ -56,8 +57,15 @@ func (f *Finder) collectAsync(ctx context.Context, queue string, q func() tracke
 // sendQuery sends one query to the tracker at the queue's leader and decodes the result. It first waits for a free slot
 // in the queue's limiter.
 func (f *Finder) sendQuery(ctx context.Context, queue string, q tracker.Query) (r tracker.Result, err error) {
+	limiter := f.limiterFor(queue)
+	if q.Scan != nil {
+		if err := limiter.scans.Acquire(ctx, 1); err != nil {
+			return r, err
+		}
+		defer limiter.scans.Release(1)
+	}
 	var answer *leader.Answer
-	err = f.limiterFor(queue).run(ctx, func() (err error) {
+	err = limiter.run(ctx, func() (err error) {
 		answer, err = f.Lead(ctx, queue, leader.Do{Jobs: tracker.Encode(q)})
 		return err
 	})
@@ -70,6 +78,9 @@ func (f *Finder) sendQuery(ctx context.Context, queue string, q tracker.Query) (
 	if r.Error != "" {
 		return r, &api.Error{Code: api.CodeBroker, Message: fmt.Sprintf("the lookup in queue %s failed: %s; try again in a moment", queue, r.Error)}
 	}
+	if err := checkApplied(queue, answer.Leader, q.Scan, r.Applied); err != nil {
+		return tracker.Result{}, err
+	}
 	return r, nil
 }
 
@@ -77,32 +88,50 @@ func (f *Finder) sendQuery(ctx context.Context, queue string, q tracker.Query) (
 // the page is too large, or when there are no more jobs. The counts of cancelled jobs in the result are valid even if
 // collect returns an error.
 func (f *Finder) collect(ctx context.Context, queue string, q tracker.Query) (all tracker.Result, err error) {
-	limit, size, moved := q.Max, 0, time.Now()
-	for {
+	if q.Scan != nil {
+		return f.collectScanned(ctx, queue, q)
+	}
+	limit, size := q.Max, 0
+	askForRest := func() {
 		q.Max = limit + 1 - len(all.Found)          // one extra job shows whether there is a next page
 		if !q.Since.IsZero() || !q.Until.IsZero() { // Max counts the jobs that the leader reads, and most may lie outside the period
 			q.Max = max(q.Max, defaultPage)
 		}
-		r, err := f.sendQuery(ctx, queue, q)
+	}
+	askForRest()
+	err = f.walk(ctx, queue, &q, func(r *tracker.Result) bool {
 		all.Cancelled.Waiting += r.Cancelled.Waiting
 		all.Cancelled.Running += r.Cancelled.Running
 		for _, found := range r.Found {
 			if n := len(all.Found); n == limit || size > pageBytes {
 				all.Next = new(all.Found[n-1].At)
-				return all, nil
+				return false
 			}
 			size += len(found.Job.Output)
 			all.Found = appendOrReplace(all.Found, found)
 		}
+		askForRest()
+		return true
+	})
+	return all, err
+}
+
+// walk sends a query to the leader again and again, each time with the cursor of the last result. It passes each result
+// to take, even one that comes with an error. take may change the query, and returns false to stop the walk.
+func (f *Finder) walk(ctx context.Context, queue string, q *tracker.Query, take func(*tracker.Result) (more bool)) error {
+	for moved := time.Now(); ; {
+		r, err := f.sendQuery(ctx, queue, *q)
 		switch {
+		case !take(&r):
+			return nil
 		case err != nil || r.Next == nil:
-			return all, err
+			return err
 		case *r.Next != q.After:
 			q.After, moved = *r.Next, time.Now()
 		case ctx.Err() != nil:
-			return all, ctx.Err()
+			return ctx.Err()
 		case time.Since(moved) > progressTimeout:
-			return all, &api.Error{Code: api.CodeOverloaded, Message: "the leader of queue " + queue + " is still indexing its jobs: try again"}
+			return &api.Error{Code: api.CodeOverloaded, Message: "the leader of queue " + queue + " is still indexing its jobs: try again"}
 		default:
 			time.Sleep(pollPause)
 		}
@@ -184,29 +213,56 @@ func (f *Finder) Jobs(ctx context.Context, def config.Queue, q api.JobQuery) (*a
 		return nil, &api.Error{Code: api.CodeBadRequest, Message: fmt.Sprintf(
 			`after=%.64q is not a cursor of this list: pass the "next" value from the previous page, with the same filters`, q.After)}
 	}
-	query := tracker.Query{ID: q.ID, Key: q.Key, State: q.State, Kind: q.Kind, Retries: q.Retries, Max: cmp.Or(q.Max, defaultPage), After: after}
-	query.Since, query.Until = q.Since, q.Until
-	switch {
-	case q.State == api.JobPaused && q.WithoutPaused:
+	if q.State == api.JobPaused && q.WithoutPaused {
 		return &api.JobList{Jobs: []api.Job{}}, nil
-	case q.State == api.JobPaused:
-		query.State, query.Paused = api.JobRetrying, new(true)
-	case q.WithoutPaused:
-		query.Paused = new(false)
 	}
-	r, err := f.await(ctx, def.Name, query, q.Wait)
+	query := queryOf(&q)
+	query.After = after
+	var list *api.JobList
+	var err error
+	if q.Slowest > 0 {
+		list, err = f.slowest(ctx, def.Name, query, q.Slowest)
+	} else {
+		list, err = f.page(ctx, def.Name, query, q.Wait)
+	}
 	if err != nil {
 		return nil, err
 	}
-	list := &api.JobList{Jobs: jobsOf(r)}
+	if len(list.Jobs) == 0 && (q.State == "" || q.State.Ended() && q.State != api.JobDead) {
+		list.Note = retentionNote(&def)
+	}
+	if list.Unsearched > 0 && def.KeptPayload() == 0 {
+		list.Note = noPayloadsNote
+	}
+	return list, nil
+}
+
+// queryOf returns the tracker's query for the first page of a list.
+func queryOf(q *api.JobQuery) tracker.Query {
+	f := selection.OfJobs(q)
+	query := tracker.Query{
+		ID: f.ID, Key: f.Key, State: f.State, Kind: f.Kind, Retries: f.Retries, Paused: f.Paused, Since: f.Since, Until: f.Until, Max: cmp.Or(q.Max, defaultPage),
+	}
+	if f.State == api.JobPaused {
+		query.State, query.Paused = api.JobRetrying, new(true)
+	}
+	if scan := (tracker.Scan{Reason: f.Reason, Error: f.Error, Group: f.Group, Contains: q.Contains}); scan != (tracker.Scan{}) || q.Slowest > 0 {
+		query.Scan = &scan
+	}
+	return query
+}
+
+func (f *Finder) page(ctx context.Context, queue string, q tracker.Query, wait time.Duration) (*api.JobList, error) {
+	r, err := f.await(ctx, queue, q, wait)
+	if err != nil {
+		return nil, err
+	}
+	list := &api.JobList{Jobs: jobsOf(r), Unsearched: r.Unsearched}
 	if r.Next != nil {
 		list.Next = r.Next.String()
 	}
 	if q.ID != "" { // the tracker puts delayed jobs first
 		slices.SortStableFunc(list.Jobs, func(a, b api.Job) int { return b.EnqueuedAt.Compare(a.EnqueuedAt) })
-	}
-	if len(list.Jobs) == 0 && (q.State == "" || q.State.Ended() && q.State != api.JobDead) {
-		list.Note = retentionNote(&def)
 	}
 	return list, nil
 }

@@ -10,6 +10,8 @@ import (
 	"github.com/fairlead/fairlead/internal/records/tracker"
 )
 
+const noPayloadsNote = "the payloads of done jobs are not kept: to keep them, set history.max_payload on the queue"
+
 // Input returns the payload and headers that the history keeps of an ended job that was just looked up. If it has none, input
 // is nil, and why gives the reason.
 func (f *Finder) Input(ctx context.Context, def *config.Queue, job *api.Job) (input *history.Input, why string, err error) {
@@ -19,7 +21,7 @@ func (f *Finder) Input(ctx context.Context, def *config.Queue, job *api.Job) (in
 	case job.State != api.JobDone:
 		return nil, fmt.Sprintf("the job has ended as %s, and the history keeps only the payloads of done jobs", job.State), nil
 	case def.KeptPayload() == 0:
-		return nil, "the payloads of done jobs are not kept: to keep them, set history.max_payload on the queue", nil
+		return nil, noPayloadsNote, nil
 	}
 	r, err := f.collect(ctx, def.Name, tracker.Query{Seq: job.Seq, Input: true, Max: 1})
 	switch {

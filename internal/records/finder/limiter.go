@@ -5,6 +5,8 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/sync/semaphore"
+
 	"github.com/fairlead/fairlead/agent/api"
 )
 
@@ -12,6 +14,8 @@ const (
 	// maxConcurrentQueries limits the queries in flight to one queue's leader. Further queries wait in this agent,
 	// where they cost the leader nothing.
 	maxConcurrentQueries = 8
+	// maxConcurrentScans limits how many of those belong to scans, which are slow.
+	maxConcurrentScans = 2
 	// slotTimeout is how long a query may wait for a free slot before it fails.
 	slotTimeout = 25 * time.Second
 )
@@ -21,7 +25,8 @@ const (
 // same outage.
 type queryLimiter struct {
 	queue   string
-	running chan struct{} // a semaphore with one element per query in flight
+	running chan struct{}       // a semaphore with one element per query in flight
+	scans   *semaphore.Weighted // a scan takes this before it waits for running
 	pool    workerPool
 
 	mu      sync.Mutex
@@ -46,7 +51,9 @@ type ticket struct {
 func (f *Finder) limiterFor(queue string) *queryLimiter {
 	found, ok := f.limiters.Load(queue)
 	if !ok {
-		found, _ = f.limiters.LoadOrStore(queue, &queryLimiter{queue: queue, running: make(chan struct{}, maxConcurrentQueries), outage: newOutage()})
+		found, _ = f.limiters.LoadOrStore(queue, &queryLimiter{
+			queue: queue, running: make(chan struct{}, maxConcurrentQueries), scans: semaphore.NewWeighted(maxConcurrentScans), outage: newOutage(),
+		})
 	}
 	return found.(*queryLimiter)
 }

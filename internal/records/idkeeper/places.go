@@ -99,7 +99,7 @@ func (x *Index) MessageAt(p Place) (*queue.Message, error) {
 	if p.cached != nil {
 		return p.cached, nil
 	}
-	s, err := x.Wire.Read(x.term.Ctx, x.queued.Stream, wire.Look{Seq: p.Seq})
+	s, err := x.StoredAt(Queued, p)
 	if s == nil {
 		return nil, err
 	}
@@ -120,6 +120,15 @@ func (x *Index) DelayedAt(pos uint64) (queue.DelayedJob, error) {
 // DeadAt reads the dead letter at stream position pos, and returns [ErrMoved] if it is gone. It runs outside the event
 // loop.
 func (x *Index) DeadAt(pos uint64) (*wire.Stored, error) { return x.readSide(Dead, pos) }
+
+// StoredAt reads the message at a position of the given stream, with its payload. If the message is gone, it returns nil
+// for the queue's stream, and [ErrMoved] for the others. It runs outside the event loop.
+func (x *Index) StoredAt(from Source, p Place) (*wire.Stored, error) {
+	if from == Queued {
+		return x.Wire.Read(x.term.Ctx, x.queued.Stream, wire.Look{Seq: p.Seq})
+	}
+	return x.readSide(from, p.Pos)
+}
 
 // readSide reads a message from the stream of delayed jobs or dead letters. If the message is gone, it returns
 // [ErrMoved] and drops the message's row, so that the next search does not find it again.

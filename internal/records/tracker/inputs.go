@@ -131,7 +131,13 @@ func (s *search) readInput() (Result, error) {
 	if err != nil || found[0] == nil {
 		return Result{}, err
 	}
-	ends, err := s.queryCatalog(func() []uint64 { return s.catalog.Ends(s.Seq) })
+	input, err := s.findInput(s.Seq)
+	return Result{Found: []Found{{Job: api.Job{Seq: job.Seq, EnqueuedAt: job.EnqueuedAt}, Input: input}}}, err
+}
+
+// findInput returns what the history keeps of the input of the done job seq. The result is never nil.
+func (s *search) findInput(seq uint64) (*history.Input, error) {
+	ends, err := s.queryCatalog(func() []uint64 { return s.catalog.Ends(seq) })
 	input := &history.Input{Omitted: history.NotRecorded}
 	// The newest entry may be that of a repeated ack, written after the job's message was deleted.
 	for i := 0; err == nil && i < len(ends) && input.Omitted != ""; i++ {
@@ -144,5 +150,5 @@ func (s *search) readInput() (Result, error) {
 			input = e.Input
 		}
 	}
-	return Result{Found: []Found{{Job: api.Job{Seq: job.Seq, EnqueuedAt: job.EnqueuedAt}, Input: input}}}, err
+	return input, err
 }

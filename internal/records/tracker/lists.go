@@ -24,7 +24,7 @@ const maxRowsPerStep = 1 << 15
 // listed from the history only if dead letters are disabled.
 func (s *search) needsSource(from source) bool {
 	switch {
-	case !from.canHold(s.State), from <= fromQueue && (!s.Since.IsZero() || !s.Until.IsZero()):
+	case !from.canHold(s.State), from <= fromQueue && (!s.Since.IsZero() || !s.Until.IsZero() || s.Scan != nil && s.Scan.MinRunTime != nil):
 		return false
 	case from == fromDead:
 		return s.def.DeadLetters.Enabled

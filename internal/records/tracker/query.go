@@ -9,7 +9,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/internal/base/names"
-	"github.com/fairlead/fairlead/internal/base/period"
+	"github.com/fairlead/fairlead/internal/base/selection"
 	"github.com/fairlead/fairlead/internal/core/history"
 	"github.com/fairlead/fairlead/internal/records/idkeeper"
 )
@@ -31,6 +31,8 @@ type Query struct {
 	// Since and Until, unless both are zero, restrict the query to the jobs that have ended in that period.
 	Since time.Time `json:"since,omitzero"`
 	Until time.Time `json:"until,omitzero"`
+	// Scan, unless it is nil, holds further filters of a list or of a query by ID.
+	Scan *Scan `json:"scan,omitempty"`
 	// Input makes a query by Seq ask for [Found.Input].
 	Input bool `json:"input,omitempty"`
 	// Watch requests a [Notice] when one of the jobs in the result ends.
@@ -50,12 +52,15 @@ type Query struct {
 	StoreFull bool `json:"store_full,omitempty"`
 }
 
-// matches reports whether job satisfies all filters of the query. The check is needed because the indexes compare only
-// hashes, and because the job may have changed since the index was read.
+// matches reports whether a job satisfies the filters that need no payload. The indexes compare only hashes, and the job
+// may have changed since they were read.
 func (q *Query) matches(job *api.Job) bool {
-	return (q.ID == "" || q.ID == job.ID) && (q.Key == nil || *q.Key == job.Key) && (q.State == "" || q.State == job.State) &&
-		(q.Kind == "" || q.Kind == job.Kind) && (!q.Retries || names.IsRetryHandle(job.Delayed)) && !(q.Unfinished && job.State.Ended()) &&
-		(q.Paused == nil || *q.Paused == (job.ShownState() == api.JobPaused)) && period.Selects(q.Since, q.Until, job)
+	f := selection.Filter{ID: q.ID, Key: q.Key, Kind: q.Kind, State: q.State, Retries: q.Retries, Paused: q.Paused, Since: q.Since, Until: q.Until}
+	if q.Scan != nil {
+		f.Reason, f.Error, f.Group = q.Scan.Reason, q.Scan.Error, q.Scan.Group
+	}
+	job.Retry = names.IsRetryHandle(job.Delayed)
+	return f.SelectsJob(job) && !(q.Unfinished && job.State.Ended()) && (q.Scan == nil || q.Scan.ranLongEnough(job))
 }
 
 // Selection says which delayed jobs to cancel. Handle, Key and ID are optional filters, and a job must match all that
@@ -80,6 +85,10 @@ type Result struct {
 	Next      *Cursor       `json:"next,omitempty"`
 	Cancelled api.Cancelled `json:"cancelled,omitzero"`
 	Error     string        `json:"error,omitempty"`
+	// Applied confirms the filters of Query.Scan that the leader knows; see [Scan.Filters].
+	Applied []string `json:"applied,omitempty"`
+	// Unsearched counts the jobs before Next that match all filters but Scan.Contains, and have no payload to search.
+	Unsearched int `json:"unsearched,omitempty"`
 
 	previousResult
 }
@@ -94,8 +103,12 @@ type Found struct {
 	// ExpiresIn is the remaining TTL of a waiting job, or 0 if it has none. A waiting caller must query again after
 	// that time, because the leader may have no expiry timer for a job deep in the backlog.
 	ExpiresIn time.Duration `json:"expires_in,omitempty"`
-	// Input answers Query.Input. It is not part of Job, so that no other lookup can show it.
+	// Input answers Query.Input and Scan.Inputs. It is not part of Job, so that no other lookup can show it.
 	Input *history.Input `json:"input,omitempty"`
+	// Original answers Scan.RerunToken. It is the sequence of the first job that this one repeats.
+	Original uint64 `json:"original,omitempty"`
+
+	unsearched bool // a scan counts the job, and does not return it
 }
 
 // Watch asks the leader to send a [Notice] whenever one of a query's jobs ends. The For field says how long the request

@@ -51,9 +51,13 @@ type page struct {
 // agent to repeat the query if that wait times out, if an index is not ready, or if a job has just moved to another
 // position.
 func (s *search) run() Result {
+	slots := s.querySlots
+	if s.Scan != nil {
+		slots = s.scanSlots
+	}
 	select {
-	case s.querySlots <- struct{}{}:
-		defer func() { <-s.querySlots }()
+	case slots <- struct{}{}:
+		defer func() { <-slots }()
 	case <-time.After(queryTimeout / 2):
 		return Result{Next: &s.After}
 	}
@@ -84,6 +88,9 @@ func (s *search) answer() (Result, error) {
 	}
 	if s.Input {
 		return s.readInput()
+	}
+	if s.Scan != nil {
+		return s.scanPage()
 	}
 	switch p, err := s.nextPage(); {
 	case err != nil:

@@ -51,6 +51,7 @@ type Tracker struct {
 	loop       *follow.Term
 	stop       context.CancelFunc
 	querySlots chan struct{} // a semaphore with one element for each running query
+	scanSlots  chan struct{} // the same for the queries with a scan
 	batches    batchCache
 
 	// The leader's loop owns the remaining fields.
@@ -74,6 +75,7 @@ func New(p Dependencies, term leader.Term) *Tracker {
 	t := &Tracker{
 		Dependencies: p, name: q.Definition().Name, term: term, querySlots: make(chan struct{}, maxConcurrentQueries),
 		q: q, attempts: newAttemptHistory(), watches: newWatches(), outputs: map[*queue.Settlement]bool{},
+		scanSlots: make(chan struct{}, maxConcurrentScans),
 	}
 	t.loop = &follow.Term{Loop: p.Loop}
 	t.loop.Ctx, t.stop = context.WithCancel(context.Background())
@@ -159,6 +161,7 @@ func (t *Tracker) Ask(query []byte, reply func(result []byte)) {
 	s.watch = t.watches.begin(&s.Query, time.Now())
 	go func() {
 		result := s.run()
+		result.Applied = s.Scan.Filters()
 		encoded := Encode(result)
 		t.loop.Post(func() {
 			t.watches.removeIfDone(s.watch, &s.Query, &result)

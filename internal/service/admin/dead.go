@@ -27,6 +27,9 @@ func (svc *Service) deadLetters(queue string) *repair.Service {
 		Publish: func(ctx context.Context, p broker.Publication) (broker.Receipt, error) {
 			return svc.publisher.Publish(ctx, queue, p)
 		},
+		PublishAsync: func(p broker.Publication, done func(broker.Receipt, error)) {
+			svc.publisher.PublishAsync(queue, p, done)
+		},
 		AskAboutFailed: func(ctx context.Context, q leader.FailedQuery) *leader.FailedAnswer {
 			ctx, cancel := context.WithTimeout(ctx, maxLeaderWait)
 			defer cancel()
@@ -80,8 +83,22 @@ func (svc *Service) RetryDead(ctx context.Context, queue string, r api.DeadRetry
 // Rerun publishes one copy of the done job that r selects.
 func (svc *Service) Rerun(ctx context.Context, queue string, r api.RerunRequest) (*api.Rerun, error) {
 	done, err := svc.deadLetters(queue).Rerun(ctx, r)
-	if err == nil {
+	if err == nil && !done.Duplicate {
 		svc.node.Log.Info("a done job was published again", "queue", queue, "seq", done.Of, "copy", done.Seq)
+	}
+	return done, err
+}
+
+// PlanRerun says which of the done jobs that q selects should run again. resume is the token of an interrupted run, or "".
+func (svc *Service) PlanRerun(ctx context.Context, queue string, q api.JobQuery, resume string) (*api.RerunPlan, error) {
+	return svc.deadLetters(queue).PlanRerun(ctx, q, resume)
+}
+
+// RerunBatch publishes a copy of each of the given done jobs, in order.
+func (svc *Service) RerunBatch(ctx context.Context, queue string, batch api.RerunBatch) (*api.Reruns, error) {
+	done, err := svc.deadLetters(queue).RerunBatch(ctx, batch)
+	if err == nil {
+		svc.node.Log.Info("done jobs were published again", "queue", queue, "token", batch.Token, "copies", len(done.Jobs), "failed", len(done.Failed))
 	}
 	return done, err
 }

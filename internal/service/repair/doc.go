@@ -11,12 +11,14 @@
 //     not retried in a loop.
 //   - A retry that continues from the Next and Until of an earlier response keeps the time filter of the first call.
 //   - A dead letter that could not be retried is kept, unless its error says that the outcome is unknown.
-//   - A rerun publishes one copy or none. Repeating it publishes another.
+//   - A rerun publishes one copy or none. Repeating it publishes another, unless it has the same token.
+//   - The plan of a rerun has one job of each piece of work, the oldest first.
 //   - A summary keeps no dead letter in memory. It needs a few numbers for each group and each of its tenants, and the
 //     text of some groups.
 //
 // # Non-guarantees
 //
 //   - No call is atomic. After an error, part of the work may be done, and repeating the call does the rest.
-//   - Only the tenant and the id have an index. The other filters read the headers of all dead letters.
+//   - Only the tenant and the id have an index. The other filters read the headers of all dead letters, and a search
+//     also reads the payloads of those that match.
 package repair

@@ -5,11 +5,13 @@ import (
 	"encoding/base64"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/tidwall/gjson"
 
 	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/internal/base/taskpayload"
 	"github.com/fairlead/fairlead/internal/nats/headers"
 )
 
@@ -23,6 +25,8 @@ type task struct {
 	celery  bool
 	// callbacks has a task id for each chord that a Celery task belongs to. An id is "" if the agent cannot read it.
 	callbacks []string
+	// followers has the ids of the Celery tasks that this one sends when it succeeds: its chain and its links.
+	followers []string
 }
 
 func readTask(payload []byte) task {
@@ -30,9 +34,9 @@ func readTask(payload []byte) task {
 		job := gjson.ParseBytes(payload)
 		// A continuation keeps its progress in the first two fields, and job-iteration in the third.
 		resumed := job.Get("continuation.completed.0").Exists() || job.Get("continuation.current").IsArray() || job.Get("cursor_position").Type != gjson.Null
-		return task{id: job.Get("job_id").Str, tries: job.Get("executions").Int(), resumed: resumed}
+		return task{id: strings.Clone(job.Get("job_id").Str), tries: job.Get("executions").Int(), resumed: resumed}
 	}
-	if !gjson.GetBytes(payload, "properties.delivery_info").Exists() { // every envelope of kombu has this
+	if !taskpayload.IsCelery(payload) {
 		return task{}
 	}
 	body, _ := base64.StdEncoding.DecodeString(gjson.GetBytes(payload, "body").Str)
@@ -41,9 +45,11 @@ func readTask(payload []byte) task {
 		fields = gjson.ParseBytes(body)
 		workflow = fields
 	}
-	t := task{id: fields.Get("id").Str, tries: fields.Get("retries").Int(), celery: true, callbacks: []string{""}}
+	t := task{id: strings.Clone(fields.Get("id").Str), tries: fields.Get("retries").Int(), celery: true, callbacks: []string{""}}
 	if gjson.ValidBytes(body) { // it may also be pickled or compressed
-		t.callbacks = chordCallbacks(workflow)
+		t.callbacks, t.followers = chordCallbacks(workflow), followersIn(workflow)
+	} else {
+		t.followers = followersOfEncoded(payload)
 	}
 	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04:05"} { // Celery's default time zone is UTC
 		if expires, err := time.Parse(layout, fields.Get("expires").Str); err == nil {
@@ -67,23 +73,33 @@ func (t task) markCopy(original map[string]string) map[string]string {
 	return marked
 }
 
-// checkFramework refuses a job whose copy its framework would discard, run only in part, or count twice.
-func (s *Service) checkFramework(ctx context.Context, job *api.Job, own task) error {
-	if !own.expires.IsZero() && time.Now().After(own.expires) {
+// check refuses a job whose copy its framework would discard, or run only in part.
+func (t task) check(job *api.Job) error {
+	if !t.expires.IsZero() && time.Now().After(t.expires) {
 		return notRerunnable(job, "it is a Celery task that expired at %s, so a worker would discard it: send the task again from your app",
-			own.expires.UTC().Format(time.RFC3339))
+			t.expires.UTC().Format(time.RFC3339))
 	}
-	if own.resumed {
+	if t.resumed {
 		return notRerunnable(job, "it is an Active Job that was resumed, so a copy would skip its earlier steps: enqueue the job again from your app")
 	}
-	if err := s.checkRetries(ctx, job, own); err != nil {
+	return nil
+}
+
+// checkRelatives refuses a job whose work its framework would count twice, which only other jobs can show. failed is the
+// result of [endedWithError].
+func (s *Service) checkRelatives(ctx context.Context, job *api.Job, own task, failed bool) error {
+	if err := s.checkRetries(ctx, job, own, failed); err != nil {
 		return err
 	}
 	return s.checkChords(ctx, job, own.callbacks)
 }
 
+func endedWithError(job *api.Job) bool {
+	return len(job.Attempts) > 0 && job.Attempts[len(job.Attempts)-1].Error != ""
+}
+
 // checkRetries refuses a job that its framework has retried. A failed try ends as done, and its retry is a later job with the same id.
-func (s *Service) checkRetries(ctx context.Context, job *api.Job, own task) error {
+func (s *Service) checkRetries(ctx context.Context, job *api.Job, own task, failed bool) error {
 	if job.ID == "" {
 		return nil
 	}
@@ -97,7 +113,7 @@ func (s *Service) checkRetries(ctx context.Context, job *api.Job, own task) erro
 	if len(later) == 0 {
 		return nil
 	}
-	if retried, err := s.isRetriedBy(ctx, job, own, &later[len(later)-1]); !retried {
+	if retried, err := s.isRetriedBy(ctx, own, failed, &later[len(later)-1]); !retried {
 		return err
 	}
 	return notRerunnable(job, "it is a failed try, which its framework has retried. The latest job with its id is %s (%s)",
@@ -106,8 +122,8 @@ func (s *Service) checkRetries(ctx context.Context, job *api.Job, own task) erro
 
 // isRetriedBy reports whether the next job with a job's id is its retry, and not an earlier copy or an unrelated job. A try reports
 // no error if the task asked for the retry itself, and only a delayed retry is marked as one. The payloads then decide.
-func (s *Service) isRetriedBy(ctx context.Context, job *api.Job, own task, next *api.Job) (bool, error) {
-	if n := len(job.Attempts); next.Retry || n > 0 && job.Attempts[n-1].Error != "" {
+func (s *Service) isRetriedBy(ctx context.Context, own task, failed bool, next *api.Job) (bool, error) {
+	if next.Retry || failed {
 		return true, nil
 	}
 	if own.id == "" {

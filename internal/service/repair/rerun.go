@@ -1,8 +1,10 @@
 package repair
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/fairlead/fairlead/agent/api"
@@ -14,36 +16,70 @@ import (
 // Rerun publishes one copy of a done job whose payload the history keeps.
 func (s *Service) Rerun(ctx context.Context, request api.RerunRequest) (*api.Rerun, error) {
 	job, err := s.findEnded(ctx, request)
+	if err != nil {
+		return nil, err
+	}
+	c, err := s.readCopy(ctx, job)
+	if request.Resume && (err == nil || concernsOneJob(err)) { // a refusal may be the result of the earlier copy
+		copies, err := s.Broker.Jobs.Copies(ctx, s.Queue.Name, api.JobQuery{ID: job.ID, Key: &job.Key, Kind: job.Kind}, request.Token)
+		if err != nil {
+			return nil, err
+		}
+		if seq, found := copies[c.original]; found {
+			return &api.Rerun{Queue: s.Queue.Name, Of: job.Seq, Seq: seq, Duplicate: true}, nil
+		}
+	}
 	if err == nil {
-		err = s.checkDone(job)
+		err = s.checkRelatives(ctx, job, c.task, endedWithError(job))
 	}
 	if err != nil {
 		return nil, err
 	}
-	input, why, err := s.Broker.Jobs.Input(ctx, &s.Queue, job)
-	if err != nil {
-		return nil, err
+	receipt, err := s.Publish(ctx, c.publication(request.Token))
+	return s.outcomeOf(&c, receipt, err)
+}
+
+// jobCopy is the copy of a done job before it is published.
+type jobCopy struct {
+	broker.Publication
+	of       uint64 // the sequence of the done job
+	original uint64 // the same, unless that job is a copy itself
+	task     task
+}
+
+// publication returns what to publish. Two copies with the same original and the same token are duplicates, unless that
+// token is "".
+func (c *jobCopy) publication(token string) broker.Publication {
+	p, mark := c.Publication, headers.Rerun{Original: c.original, Token: token}.String()
+	p.Headers = map[string]string{headers.RerunOf: mark}
+	maps.Copy(p.Headers, c.task.markCopy(c.Headers))
+	if token != "" {
+		p.Once = "rerun " + mark
 	}
-	if input == nil {
-		return nil, notRerunnable(job, "it has no payload: %s", why)
-	}
-	p, err := s.copyOf(job, input)
-	if err != nil {
-		return nil, err
-	}
-	own := readTask(p.Data)
-	if err := s.checkFramework(ctx, job, own); err != nil {
-		return nil, err
-	}
-	p.Headers = own.markCopy(p.Headers)
-	receipt, err := s.Publish(ctx, p)
+	return p
+}
+
+// outcomeOf converts the result of publishing a copy.
+func (s *Service) outcomeOf(c *jobCopy, receipt broker.Receipt, err error) (*api.Rerun, error) {
 	switch {
 	case err != nil:
 		return nil, err
-	case receipt.Duplicate:
-		return nil, notRerunnable(job, "it was published with dedup: unfinished, and %s has its id and has not ended", nameOf(receipt.Seq, receipt.Delayed))
+	case receipt.Held:
+		return nil, notRerunnable(&api.Job{Seq: c.of}, "it was published with dedup: unfinished, and %s has its id and has not ended", nameOf(receipt.Seq, receipt.Delayed))
 	}
-	return &api.Rerun{Queue: s.Queue.Name, Of: job.Seq, Seq: receipt.Seq}, nil
+	return &api.Rerun{Queue: s.Queue.Name, Of: c.of, Seq: receipt.Seq, Duplicate: receipt.Duplicate}, nil
+}
+
+// readCopy reads the input of a job, and calls [Service.copyOf].
+func (s *Service) readCopy(ctx context.Context, job *api.Job) (jobCopy, error) {
+	if err := s.checkDone(job); err != nil {
+		return jobCopy{original: job.Seq}, err
+	}
+	input, why, err := s.Broker.Jobs.Input(ctx, &s.Queue, job)
+	if err != nil {
+		return jobCopy{}, err
+	}
+	return s.copyOf(job, input, why)
 }
 
 func notRerunnable(job *api.Job, format string, values ...any) error {
@@ -99,24 +135,32 @@ func (s *Service) checkDone(job *api.Job) error {
 	return notRerunnable(job, "it has not ended: it is %s", job.ShownState())
 }
 
-// copyOf returns the publication that repeats a job. It leaves out whatever concerned only the first run, such as its plan,
-// delay, expiry and steps.
-func (s *Service) copyOf(job *api.Job, input *history.Input) (p broker.Publication, err error) {
+// copyOf returns the copy of a done job. It leaves out whatever concerned only the first run, such as its plan, delay,
+// expiry and steps. input is nil if the history lacks it, and why then gives the reason.
+//
+// It refuses a job whose input shows that it cannot run again. The result then still says which job that is.
+func (s *Service) copyOf(job *api.Job, input *history.Input, why string) (jobCopy, error) {
+	c := jobCopy{of: job.Seq, original: job.Seq}
+	if input == nil {
+		return c, notRerunnable(job, "it has no payload: %s", why)
+	}
+	c.original = cmp.Or(headers.ReadRerun(input.Header).Original, job.Seq)
 	f, limit := headers.Read(input.Header), s.Queue.Limits.MaxPayload
 	data, err := headers.Expand(input.Data, f.Compressed, f.Size, limit)
 	switch {
 	case err != nil:
-		return p, notRerunnable(job, "its payload cannot be decompressed: %v", err)
+		return c, notRerunnable(job, "its payload cannot be decompressed: %v", err)
 	case limit > 0 && int64(len(data)) > limit:
-		return p, notRerunnable(job, "its payload has %d bytes, and limits.max_payload is now %d", len(data), limit)
+		return c, notRerunnable(job, "its payload has %d bytes, and limits.max_payload is now %d", len(data), limit)
 	}
-	p = broker.Publication{
+	c.task = readTask(data)
+	c.Publication = broker.Publication{
 		Level: min(job.Priority, s.Queue.Levels-1), Key: job.Key, Weight: f.Weight, ID: f.ID, Kind: f.Kind, Lock: f.Lock, LockLimit: f.LockLimit,
 		Cost: f.Cost, Timeout: f.Timeout, ContentType: f.ContentType, Headers: f.Headers, Data: data, Compress: f.Compressed,
 		Dedup: api.DedupNone, // the original may still be within the dedup window
 	}
 	if headers.DedupOf(input.Header) == api.DedupUnfinished {
-		p.Dedup = api.DedupUnfinished
+		c.Dedup = api.DedupUnfinished
 	}
-	return p, nil
+	return c, c.task.check(job)
 }

@@ -136,7 +136,7 @@ func (r *retry) lastPosition(ctx context.Context, request api.DeadRetry) (uint64
 	if err != nil || request.DiedUntil.IsZero() {
 		return last, err
 	}
-	tooLate := deadletters.Filter{Key: request.Key, Since: request.DiedUntil.Add(time.Nanosecond)}
+	tooLate := deadletters.FilterOf(api.DeadQuery{Key: request.Key, Since: request.DiedUntil.Add(time.Nanosecond)})
 	first, err := r.Broker.Dead.Page(ctx, r.Queue.Name, tooLate, request.From, 1)
 	if len(first) > 0 {
 		last = min(last, first[0].Position-1)
@@ -235,10 +235,7 @@ func (r *retry) retryLetter(ctx context.Context, d *deadletters.Letter) error {
 
 // recordFailure adds a failure to the result, and reports whether the next dead letter would fail for the same reason.
 func (r *retry) recordFailure(seq uint64, err error) (stop bool) {
-	refusal, ok := errors.AsType[*api.Error](err)
-	if !ok {
-		refusal = &api.Error{Code: api.CodeBroker, Message: err.Error()}
-	}
+	refusal := asAPIError(err)
 	r.result.Failed = append(r.result.Failed, api.DeadFailed{Seq: seq, Error: refusal})
 	switch refusal.Code {
 	case api.CodeQueueFull:

@@ -34,6 +34,8 @@ type Service struct {
 	Stored func(broker.Receipt)
 	// Publish stores the copy of a done job like an app's publish, within the same limits. It returns API errors.
 	Publish func(context.Context, broker.Publication) (broker.Receipt, error)
+	// PublishAsync is like Publish, but passes the result to a callback. Its copies keep the order of the calls.
+	PublishAsync func(broker.Publication, func(broker.Receipt, error))
 	// AwaitBackups blocks while a backup needs the dead letters to stay, or until its context ends.
 	AwaitBackups func(context.Context)
 	// KeepSteps prepares a dead letter so that its retry continues its steps; see [broker.Client.KeepSteps].
@@ -51,7 +53,9 @@ func (s *Service) List(ctx context.Context, q api.DeadQuery) (*api.DeadList, err
 	if err != nil {
 		return nil, err
 	}
-	page, err := s.find(ctx, deadletters.FilterOf(q), from, q.Max+1)
+	filter, unsearched := deadletters.FilterOf(q), 0
+	filter.Unsearched = func(*deadletters.Letter) { unsearched++ } // the next page starts after all of these
+	page, err := s.find(ctx, filter, from, q.Max+1)
 	if err != nil {
 		return nil, s.BrokerError(err)
 	}
@@ -59,7 +63,7 @@ func (s *Service) List(ctx context.Context, q api.DeadQuery) (*api.DeadList, err
 	if err != nil {
 		return nil, s.BrokerError(err)
 	}
-	list := &api.DeadList{Dead: []api.DeadLetter{}, Total: max(total, uint64(len(page)))}
+	list := &api.DeadList{Dead: []api.DeadLetter{}, Total: max(total, uint64(len(page))), Unsearched: unsearched}
 	if len(page) > q.Max {
 		page, list.Next = page[:q.Max], formatCursor(page[q.Max].Position)
 	}
@@ -88,7 +92,7 @@ func (s *Service) Drop(ctx context.Context, seq uint64) error {
 // if the index is unavailable, or if so many letters have that id that a scan is cheaper.
 func (s *Service) find(ctx context.Context, f deadletters.Filter, from uint64, limit int) ([]*deadletters.Letter, error) {
 	var indexed *api.JobList
-	if f.ID != "" && s.Queue.DeadLetters.Enabled {
+	if f.ID != "" && f.Contains == "" && s.Queue.DeadLetters.Enabled {
 		indexed, _ = s.Broker.Jobs.Jobs(ctx, s.Queue, api.JobQuery{ID: f.ID, Key: f.Key, State: api.JobDead, Max: batchSize})
 	}
 	if indexed == nil || indexed.Next != "" {
@@ -100,7 +104,7 @@ func (s *Service) find(ctx context.Context, f deadletters.Filter, from uint64, l
 		if err != nil && !errors.Is(err, deadletters.ErrNotFound) {
 			return nil, err
 		}
-		if err == nil && d.Position >= from && f.Matches(&d.DeadLetter) {
+		if err == nil && d.Position >= from && f.Matches(d) {
 			d.Data, d.DataBase64 = nil, nil
 			page = append(page, d)
 		}
@@ -123,6 +127,14 @@ func (s *Service) letterError(seq uint64, err error) error {
 			"queue %s has no dead letter %d. It may have been retried, purged, or deleted after dead_letters.max_age. To see the existing dead letters, run fairlead dead list", s.Queue.Name, seq)}
 	}
 	return s.BrokerError(err)
+}
+
+// asAPIError returns the API error in err, or else one with its text.
+func asAPIError(err error) *api.Error {
+	if refusal, ok := errors.AsType[*api.Error](err); ok {
+		return refusal
+	}
+	return &api.Error{Code: api.CodeBroker, Message: err.Error()}
 }
 
 func formatCursor(position uint64) string { return fmt.Sprintf(cursorFormat, position) }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/internal/base/selection"
 	"github.com/fairlead/fairlead/internal/nats/deadletters"
 )
 
@@ -22,12 +23,15 @@ const (
 
 // Summary groups the dead letters that q selects by kind and by the pattern of their error. It lists the q.Max largest groups.
 func (s *Service) Summary(ctx context.Context, q api.DeadQuery) (*api.DeadSummary, error) {
-	t := newTally(q.Max)
-	err := s.Broker.Dead.Each(ctx, s.Queue.Name, deadletters.FilterOf(q), func(d *deadletters.Letter) { t.add(&d.DeadLetter) })
-	if err != nil {
+	t, unsearched := newTally(q.Max), 0
+	filter := deadletters.FilterOf(q)
+	filter.Unsearched = func(*deadletters.Letter) { unsearched++ }
+	if err := s.Broker.Dead.Each(ctx, s.Queue.Name, filter, func(d *deadletters.Letter) { t.add(&d.DeadLetter) }); err != nil {
 		return nil, s.BrokerError(err)
 	}
-	return t.summary(), nil
+	summary := t.summary()
+	summary.Unsearched = unsearched
+	return summary, nil
 }
 
 // tally counts dead letters in groups. All letters in a group have the same job kind and the same error pattern.
@@ -39,7 +43,7 @@ func (s *Service) Summary(ctx context.Context, q api.DeadQuery) (*api.DeadSummar
 type tally struct {
 	limit   int
 	groups  []*group // in the order in which they were seen
-	byID    map[deadletters.GroupID]*group
+	byID    map[selection.GroupID]*group
 	tenants map[membership]struct{}
 	seed    maphash.Seed
 	matched uint64
@@ -47,7 +51,7 @@ type tally struct {
 
 // group holds the statistics of the dead letters that share a job kind and an error pattern.
 type group struct {
-	id          deadletters.GroupID
+	id          selection.GroupID
 	count       uint64
 	tenants     int
 	first, last int64  // Unix nanoseconds
@@ -66,18 +70,18 @@ type groupText struct {
 // membership is a pair of a group of dead letters and a tenant that has a letter in that group. It is used as the key
 // of a set. The tenant is stored as the hash of its key.
 type membership struct {
-	group  deadletters.GroupID
+	group  selection.GroupID
 	tenant uint64
 }
 
 func newTally(limit int) *tally {
-	return &tally{limit: limit, byID: map[deadletters.GroupID]*group{}, tenants: map[membership]struct{}{}, seed: maphash.MakeSeed()}
+	return &tally{limit: limit, byID: map[selection.GroupID]*group{}, tenants: map[membership]struct{}{}, seed: maphash.MakeSeed()}
 }
 
 // add counts one dead letter in its group, and creates the group if it is new.
 func (t *tally) add(d *api.DeadLetter) {
-	id, died := deadletters.GroupOf(d), d.DiedAt.UnixNano()
-	lineHash := maphash.String(t.seed, deadletters.FirstLine(d.LastError))
+	id, died := selection.GroupOf(d.Kind, d.LastError), d.DiedAt.UnixNano()
+	lineHash := maphash.String(t.seed, selection.FirstLine(d.LastError))
 	g := t.byID[id]
 	if g == nil {
 		g = &group{id: id, first: died, last: died, lineHash: lineHash}
@@ -95,10 +99,10 @@ func (t *tally) add(d *api.DeadLetter) {
 	}
 	// The strings are cloned so that they do not keep the dead letter's headers in memory.
 	if g.text == nil && (g.count > 1 || len(t.groups) <= t.limit) {
-		g.text = &groupText{kind: strings.Clone(d.Kind), line: strings.Clone(shorten(deadletters.FirstLine(d.LastError)))}
+		g.text = &groupText{kind: strings.Clone(d.Kind), line: strings.Clone(shorten(selection.FirstLine(d.LastError)))}
 	}
 	if g.varies && g.text.pattern == "" { // a group that varies has two letters, so text is set
-		g.text.pattern = strings.Clone(shorten(deadletters.Pattern(d.LastError)))
+		g.text.pattern = strings.Clone(shorten(selection.Pattern(d.LastError)))
 	}
 	if g.text != nil && len(g.text.keys) < sampleKeys && !slices.Contains(g.text.keys, d.Key) {
 		g.text.keys = append(g.text.keys, strings.Clone(d.Key))

@@ -9,7 +9,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/fairlead/fairlead/agent/api"
-	"github.com/fairlead/fairlead/internal/nats/deadletters"
+	"github.com/fairlead/fairlead/internal/base/selection"
 )
 
 func TestGroupsHaveOneKindAndOneFirstLine(t *testing.T) {
@@ -33,8 +33,8 @@ func TestGroupsHaveOneKindAndOneFirstLine(t *testing.T) {
 	var got []string
 	for _, g := range summary.Groups {
 		got = append(got, fmt.Sprintf("%s|%.17s|%d|%d %q|%d-%d", g.Kind, g.Error, g.Count, g.Tenants, g.Keys, g.FirstAt.Unix(), g.LastAt.Unix()))
-		filter := deadletters.Filter{Group: g.ID, Since: g.FirstAt, Until: g.LastAt}
-		selected := slices.DeleteFunc(slices.Clone(letters), func(d api.DeadLetter) bool { return !filter.Matches(&d) })
+		filter := selection.Filter{Group: g.ID, Since: g.FirstAt, Until: g.LastAt}
+		selected := slices.DeleteFunc(slices.Clone(letters), func(d api.DeadLetter) bool { return !filter.SelectsLetter(&d) })
 		if len(selected) != int(g.Count) || len(g.Error) > maxLine+len("…") || !utf8.ValidString(g.Error) {
 			t.Errorf("%+v selects %d dead letters", g, len(selected))
 		}
@@ -83,8 +83,8 @@ func TestAGroupShowsAPatternOnlyIfItsLinesDiffer(t *testing.T) {
 	}
 	var got []string
 	for _, g := range tally.summary().Groups {
-		filter := deadletters.Filter{Group: g.ID}
-		selected := slices.DeleteFunc(slices.Clone(letters), func(d api.DeadLetter) bool { return !filter.Matches(&d) })
+		filter := selection.Filter{Group: g.ID}
+		selected := slices.DeleteFunc(slices.Clone(letters), func(d api.DeadLetter) bool { return !filter.SelectsLetter(&d) })
 		got = append(got, fmt.Sprintf("%s|%s|%d|%d", g.Error, g.Pattern, g.Count, len(selected)))
 	}
 	if want := []string{"no order 1|no order <*>|3|3", "timeout after 30 s||2|2", "no order <*>||1|1"}; !slices.Equal(got, want) {

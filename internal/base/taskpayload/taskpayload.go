@@ -1,0 +1,109 @@
+// Package taskpayload finds an app's own data in the payload of a Celery task, a Django task or an Active Job. The rest of
+// such a payload is the framework's, and is full of UUIDs and times. The package is pure.
+package taskpayload
+
+import (
+	"bytes"
+	"compress/bzip2"
+	"compress/zlib"
+	"encoding/base64"
+	"io"
+	"strings"
+
+	"github.com/tidwall/gjson"
+)
+
+// maxBodyBytes limits the size of a Celery body after decompression, because any publisher can write one.
+const maxBodyBytes = 16 << 20
+
+// Arguments returns the texts that hold the arguments of a framework's task, or the whole payload if it is no such task.
+// complete is false if some arguments may be missing, because the agent cannot decode them.
+func Arguments(payload []byte) (parts [][]byte, complete bool) {
+	switch {
+	case IsCelery(payload):
+		return celeryArguments(payload)
+	case hasMember(payload, "job_class"):
+		if arguments := gjson.GetBytes(payload, "arguments"); arguments.IsArray() {
+			return rawOf(arguments), true
+		}
+	case hasMember(payload, "kwargs") && hasMember(payload, "enqueued_at") && hasMember(payload, "task"):
+		if call := gjson.GetManyBytes(payload, "args", "kwargs"); call[0].IsArray() && call[1].IsObject() {
+			return rawOf(call...), true
+		}
+	}
+	return [][]byte{payload}, true
+}
+
+// hasMember reports whether the payload is an object with that member. Most payloads need no parsing for the answer.
+func hasMember(payload []byte, name string) bool {
+	return bytes.Contains(payload, []byte(name)) && gjson.GetBytes(payload, name).Exists()
+}
+
+func rawOf(values ...gjson.Result) [][]byte {
+	parts := make([][]byte, len(values))
+	for i, value := range values {
+		parts[i] = []byte(value.Raw)
+	}
+	return parts
+}
+
+// IsCelery reports whether the payload is an envelope of kombu, Celery's transport library.
+func IsCelery(payload []byte) bool {
+	return bytes.Contains(payload, []byte("delivery_info")) && gjson.GetBytes(payload, "properties.delivery_info").Exists()
+}
+
+// CeleryBody returns the body of a kombu envelope as its serializer wrote it. It returns nil if the body is damaged, or
+// is compressed with a method other than zlib and bzip2.
+func CeleryBody(payload []byte) []byte {
+	body, err := base64.StdEncoding.DecodeString(gjson.GetBytes(payload, "body").Str)
+	if err != nil {
+		return nil
+	}
+	var plain io.Reader
+	switch gjson.GetBytes(payload, "headers.compression").Str {
+	case "":
+		return body
+	case "application/x-gzip": // kombu's name for zlib
+		if plain, err = zlib.NewReader(bytes.NewReader(body)); err != nil {
+			return nil
+		}
+	case "application/x-bz2":
+		plain = bzip2.NewReader(bytes.NewReader(body))
+	default:
+		return nil
+	}
+	if body, err = io.ReadAll(io.LimitReader(plain, maxBodyBytes+1)); err != nil || len(body) > maxBodyBytes {
+		return nil
+	}
+	return body
+}
+
+func celeryArguments(payload []byte) (parts [][]byte, complete bool) {
+	body, fields := CeleryBody(payload), gjson.GetBytes(payload, "headers")
+	isJSON := gjson.GetBytes(payload, "content-type").Str == "application/json" && body != nil || gjson.ValidBytes(body)
+	switch isTask := fields.Get("task").Exists(); {
+	case isTask && isJSON:
+		parts = rawOf(gjson.GetManyBytes(body, "0", "1")...)
+		if bytes.Contains(body, []byte(`"__type__"`)) { // kombu writes a UUID without its hyphens
+			printed, _ := printedArguments(fields)
+			parts = append(parts, printed...)
+		}
+		return parts, true
+	case isTask:
+		return printedArguments(fields)
+	case isJSON && hasMember(body, "task"): // Celery's protocol 1
+		return rawOf(gjson.GetManyBytes(body, "args", "kwargs")...), true
+	}
+	return [][]byte{body}, isJSON
+}
+
+// printedArguments returns the arguments as Celery prints them in a task's headers. It puts dots in place of what is too long.
+func printedArguments(fields gjson.Result) (parts [][]byte, complete bool) {
+	complete = true
+	for _, name := range []string{"argsrepr", "kwargsrepr"} {
+		printed := fields.Get(name).Str
+		parts = append(parts, []byte(printed))
+		complete = complete && printed != "" && !strings.Contains(printed, "...")
+	}
+	return parts, complete
+}
