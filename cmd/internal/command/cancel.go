@@ -60,7 +60,7 @@ same id. On a terminal, the command asks before it cancels all jobs of a tenant 
 		}
 		sum, err := a.cancelAll(ctx, c, args[0], r)
 		if err != nil {
-			return explainOlderAgent(err)
+			return err
 		}
 		return printResult(a, output, sum, func(w io.Writer, got api.Cancelled) {
 			fmt.Fprintf(w, "cancelled %s and %d running\n", countOf(got.Waiting, "waiting job"), got.Running)

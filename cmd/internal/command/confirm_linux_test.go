@@ -3,6 +3,7 @@ package command
 import (
 	"fmt"
 	"io"
+	"net/http"
 	"os"
 	"strings"
 	"testing"
@@ -115,6 +116,38 @@ func TestPurgesAskOnTheTerminalOfStdin(t *testing.T) {
 		out, shown := s.out.String()+s.errs.String(), screen()
 		if code != c.code || left != c.left || !strings.Contains(out, c.says) || strings.Contains(out, "[y/N]") || strings.Count(shown, "permanently? [y/N] ") != c.questions {
 			t.Errorf("%s, answered with %q: exit code %d, %d jobs left, output %q, terminal %q", c.command, c.typed, code, left, out, shown)
+		}
+	}
+}
+
+func TestRerunAllShowsTheCountAndAsks(t *testing.T) {
+	for typed, copies := range map[string]int{"n\n": 0, "y\n": 2} {
+		s, agent := shellWithDoneJobs(t, 10)
+		screen := s.onTerminal(typed)
+		s.run("rerun", "default", "--all", "--contains", "order 1")
+		waiting, _ := agent.Waiting()
+		if shown := screen(); waiting != copies || !strings.Contains(shown, "Rerun 2 done jobs of queue default? [y/N] ") {
+			t.Errorf("%q: %d copies, %q", typed, waiting, shown)
+		}
+	}
+}
+
+func TestASearchInDeadLettersShowsTheCountAndAsks(t *testing.T) {
+	s := newDevShell(t)
+	for _, payload := range []string{"order 4711", "order 47110", "order 17"} {
+		s.mustRun(0, "publish", "default", payload)
+		s.report(s.take(), http.StatusNoContent, "POST", "/reject", "")
+	}
+	for _, verb := range []string{"retry", "purge"} {
+		screen := s.onTerminal("n\n")
+		s.mustRun(exitFailure, "dead", verb, "default", "--contains", "4711")
+		if shown := screen(); !strings.Contains(shown, " 2 matching dead letters of queue default") {
+			t.Errorf("%s asks %q", verb, shown)
+		}
+	}
+	for _, c := range [][3]string{{"retry", "4711", "retrying 2 matching"}, {"purge", "order", "deleting 1 matching"}} {
+		if s.mustRun(0, "dead", c[0], "default", "--contains", c[1]); !strings.Contains(s.errs.String(), c[2]) {
+			t.Errorf("%s in a script says %q", c[0], s.errs.String())
 		}
 	}
 }

@@ -3,7 +3,6 @@ package command
 import (
 	"context"
 	"fmt"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -20,8 +19,7 @@ func (a *app) deadPurgeCommand() *cobra.Command {
 		Short: "Delete some or all dead letters of a queue",
 		Long: `Delete dead letters, selected either by sequence number (SEQ) or by filters. A dead letter must
 match all of the filters that you give. If you give no SEQ and no filter, all dead letters of the
-queue are deleted. If the agent is too old to support one of your filters, the command fails and
-deletes nothing.`,
+queue are deleted.`,
 		Example: `  fairlead dead purge orders
   fairlead dead purge orders --key acme
   fairlead dead purge orders --until 7d --error "no such customer"
@@ -29,10 +27,10 @@ deletes nothing.`,
 		Args: cobra.MinimumNArgs(1),
 	}
 	yes := addPurgeYesFlag(command)
-	filter := addDeadFilter(command)
+	filter := addFilters(command)
 	command.RunE = a.addAdminFlag(command).withClient(func(ctx context.Context, c *client.Client, args []string) error {
-		p := deadPurge{client: c, queue: args[0], filter: filter()}
-		err := checkNoEmptyFilter(command, p.filter)
+		p := deadPurge{client: c, queue: args[0], filter: filter.dead()}
+		err := filter.checkNoneEmpty()
 		if err != nil {
 			return err
 		}
@@ -45,18 +43,21 @@ deletes nothing.`,
 		if p.filter.Key, err = tenantOfDeadLetter(ctx, c, p.queue, p.filter); err != nil {
 			return err
 		}
-		if !*yes && isTerminal(a.stdin) {
+		if ask := !*yes && isTerminal(a.stdin); ask || p.filter.Contains != "" {
 			which, err := p.describe(ctx)
 			if err != nil {
-				return explainOlderAgent(err)
+				return err
 			}
-			if !a.confirmPurge("Delete " + which + " of queue " + p.queue + " permanently?") {
+			a.warnUnsearched(p.unsearched)
+			if !ask {
+				a.warnf("deleting %s", which)
+			} else if !a.confirmPurge("Delete " + which + " of queue " + p.queue + " permanently?") {
 				return errNotConfirmed
 			}
 		}
 		n, err := p.run(ctx)
 		if err != nil {
-			return explainOlderAgent(err)
+			return err
 		}
 		return writeJSONLine(a.stdout, api.DeadPurged{Purged: n})
 	})
@@ -70,28 +71,24 @@ type deadPurge struct {
 	queue  string
 	seqs   []uint64
 	filter api.DeadQuery
+
+	unsearched int // set by describe
 }
 
 // hasFilter reports whether the purge filters by anything other than the tenant.
 func (p *deadPurge) hasFilter() bool { return p.filter != api.DeadQuery{Key: p.filter.Key} }
 
-// describe returns a phrase for the confirmation prompt, such as "3 matching dead letters". When it counts the matches
-// of a filter, it also caps the filter at the current time, so that jobs that fail while the prompt is open are not
-// deleted.
+// describe returns a phrase for the confirmation prompt, such as "3 matching dead letters".
 func (p *deadPurge) describe(ctx context.Context) (string, error) {
 	switch {
 	case len(p.seqs) > 0:
 		return countOf(len(p.seqs), "dead letter"), nil
 	case p.hasFilter():
-		if now := time.Now(); p.filter.Since.Before(now) && (p.filter.Until.IsZero() || p.filter.Until.After(now)) {
-			p.filter.Until = now
-		}
-		ctx, cancel := context.WithTimeoutCause(ctx, requestTimeout, errAgentTimeout)
-		defer cancel()
-		summary, err := p.client.DeadSummary(ctx, p.queue, p.filter)
+		summary, err := countDead(ctx, p.client, p.queue, &p.filter)
 		if err != nil {
 			return "", err
 		}
+		p.unsearched = summary.Unsearched
 		return countOf(int(summary.Matched), "matching dead letter"), nil
 	case p.filter.Key != nil:
 		return "all dead letters of tenant " + quote(*p.filter.Key), nil
@@ -125,7 +122,7 @@ func (p *deadPurge) runInPages(ctx context.Context) (total uint64, _ error) {
 	q := p.filter
 	q.Max = deadPurgePageSize
 	for {
-		call, cancel := context.WithTimeoutCause(ctx, purgeTimeout, errAgentTimeout)
+		call, cancel := context.WithTimeoutCause(ctx, max(purgeTimeout, timeoutFor(q)), errAgentTimeout)
 		page, err := p.client.PurgeDeadMatching(call, p.queue, q)
 		cancel()
 		if err != nil && total > 0 {

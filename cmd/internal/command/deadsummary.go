@@ -30,14 +30,42 @@ The output shows an id for each group. To retry one group, run "fairlead dead re
 		Args: cobra.ExactArgs(1),
 	}
 	limit := addNumberFlag(command, "max", 100, math.MaxInt, "maximum number of groups, up to 1000")
-	filter := addDeadFilter(command)
-	setQuery(a, command, a.addAdminFlag(command), func(ctx context.Context, c *client.Client, args []string) (*api.DeadSummary, error) {
-		q := filter()
+	output, filter := addOutputFlag(command, "table", "json"), addFilters(command)
+	command.RunE = a.addAdminFlag(command).withClient(func(ctx context.Context, c *client.Client, args []string) error {
+		q := filter.dead()
 		q.Max = *limit
-		summary, err := c.DeadSummary(ctx, args[0], q)
-		return summary, explainOlderAgent(err)
-	}, printDeadSummary)
+		summary, err := summarizeDead(ctx, c, args[0], q)
+		if err != nil {
+			return err
+		}
+		a.warnUnsearched(summary.Unsearched)
+		return printResult(a, output, summary, printDeadSummary)
+	})
 	return command
+}
+
+func summarizeDead(ctx context.Context, c *client.Client, queue string, q api.DeadQuery) (*api.DeadSummary, error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, timeoutFor(q), errAgentTimeout)
+	defer cancel()
+	summary, err := c.DeadSummary(ctx, queue, q)
+	return summary, nameOlderAgent(ctx, c, err)
+}
+
+// timeoutFor returns the timeout of a request that reads dead letters. A search reads each of their payloads.
+func timeoutFor(q api.DeadQuery) time.Duration {
+	if q.Contains != "" {
+		return indexTimeout
+	}
+	return requestTimeout
+}
+
+// countDead counts the dead letters that q selects, for a confirmation. It also caps q at the current time, so that jobs
+// that fail while the question is open are left alone.
+func countDead(ctx context.Context, c *client.Client, queue string, q *api.DeadQuery) (*api.DeadSummary, error) {
+	if now := time.Now(); q.Since.Before(now) && (q.Until.IsZero() || q.Until.After(now)) {
+		q.Until = now
+	}
+	return summarizeDead(ctx, c, queue, *q)
 }
 
 func printDeadSummary(w io.Writer, summary *api.DeadSummary) {

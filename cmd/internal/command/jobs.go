@@ -1,12 +1,8 @@
 package command
 
 import (
-	"cmp"
 	"context"
 	"errors"
-	"fmt"
-	"io"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -60,9 +56,6 @@ so it prints a list: {"jobs": […]}.`,
 		if err != nil {
 			return err
 		}
-		if *payload {
-			explainMissingPayloads(list.Jobs)
-		}
 		if ref.ID == "" {
 			return printResult(a, output, &list.Jobs[0], printJob)
 		}
@@ -114,16 +107,6 @@ func (l jobLookup) find(ctx context.Context, c *client.Client, queue string, ref
 	return full, err
 }
 
-// explainMissingPayloads gives a reason to each ended job that has neither a payload nor a reason. Only an older agent
-// returns such a job.
-func explainMissingPayloads(jobs []api.Job) {
-	for i := range jobs {
-		if j := &jobs[i]; j.State.Ended() && j.Data == nil && len(j.DataBase64) == 0 && j.PayloadNote == "" {
-			j.PayloadNote = "the agent runs a version before 1.3.0, which shows only the payloads of unfinished jobs and dead letters"
-		}
-	}
-}
-
 // findJobs returns the jobs that ref selects, or an error if there are none. An id can match several jobs.
 func findJobs(ctx context.Context, c *client.Client, queue string, ref client.JobRef, l jobLookup) (*api.JobList, error) {
 	if !l.wait {
@@ -170,133 +153,6 @@ func formatAhead(j *api.Job) string {
 		return strconv.Itoa(*j.Ahead) + " or more"
 	default:
 		return strconv.Itoa(*j.Ahead)
-	}
-}
-
-func (a *app) jobsCommand() *cobra.Command {
-	command := &cobra.Command{
-		Use:   "jobs QUEUE",
-		Short: "List a queue's jobs, by state, tenant and kind",
-		Long: `List a queue's jobs, a page at a time. Unfinished jobs and dead letters are listed oldest first.
-Ended jobs come from the queue's history, and are listed newest first.
-
-A job's state is one of: delayed, waiting, running, retrying, paused, dead. A paused job sleeps
-between its steps, or waits for a signal. --state retrying lists paused jobs too, because that is
-their state in the API. If the queue keeps a history, you can also list these states: done,
-cancelled, expired, evicted, purged, replaced.
-
---since and --until select ended jobs by the time of their end. A list with ended jobs has a last
-column, RAN, which shows how long each job's last attempt took.
-
-A retry by Celery or Active Job is a new job, which is delayed until it is due. The list marks it as
-a retry, and shows the error that caused it if the queue keeps a history.`,
-		Example: `  fairlead jobs orders --state running
-  fairlead jobs orders --state retrying --key acme -o json
-  fairlead jobs orders --state delayed --retries
-  fairlead jobs orders --state done --since 24h --until 12h
-  fairlead jobs orders --kind billing.send_invoice`,
-		Args: cobra.ExactArgs(1),
-	}
-	var q api.JobQuery
-	socket, key := a.addSocketFlag(command), addKeyFlag(command)
-	most := addNumberFlag(command, "max", 100, api.MaxJobsPage, "page size")
-	state := command.Flags().String("state", "", "only jobs in this state")
-	command.Flags().StringVar(&q.ID, "id", "", "only jobs with this id")
-	addKindFlag(command, &q.Kind)
-	command.Flags().BoolVar(&q.Retries, "retries", false, "only the retries that a framework has scheduled")
-	now := time.Now()
-	command.Flags().Func("since", "only jobs that ended at this `time` or later; 2h means two hours ago", setTimeOrAgo(&q.Since, now))
-	command.Flags().Func("until", "only jobs that ended at this `time` or earlier; 2h means two hours ago", setTimeOrAgo(&q.Until, now))
-	command.Flags().StringVar(&q.After, "after", "", "show the next page; pass the cursor that was printed with the previous page")
-	command.ValidArgsFunction = completeQueue(socket)
-	setQuery(a, command, socket, func(ctx context.Context, c *client.Client, args []string) (*api.JobList, error) {
-		q.State, q.Key, q.Max = api.JobState(*state), key(), *most
-		list, err := c.Jobs(ctx, args[0], q)
-		if (!q.Since.IsZero() || !q.Until.IsZero()) && isOlderAgentRefusal(err) {
-			err = fmt.Errorf("the agent is too old to select jobs with --since and --until: upgrade it to 1.3.0 or later (%w)", err)
-		}
-		return list, err
-	}, printJobs)
-	return command
-}
-
-func printJobs(w io.Writer, list *api.JobList) {
-	const detailWidth = 70
-	columns := []any{"SEQ", "STATE", "LEVEL", "TENANT", "ID", "KIND", "LOCK", "ATTEMPT", "AGE", "DETAIL"}
-	hasEnded := slices.ContainsFunc(list.Jobs, func(j api.Job) bool { return j.State.Ended() })
-	if hasEnded { // last, so that the other columns keep their places for scripts
-		columns = append(columns, "RAN")
-	}
-	t := newLockTable(w, list.Jobs, func(j *api.Job) string { return j.Kind }, func(j *api.Job) string { return j.Lock }, columns...)
-	for i := range list.Jobs {
-		j, age := &list.Jobs[i], "-"
-		if !j.EnqueuedAt.IsZero() {
-			age = formatSeconds(time.Since(j.EnqueuedAt).Seconds())
-		}
-		cells := []any{formatSeq(j), j.ShownState(), j.Priority, keyName(j.Key), cmp.Or(j.ID, "-"), cmp.Or(j.Kind, "-"), cmp.Or(j.Lock, "-"), j.Attempt, age}
-		if detail := truncate(jobDetail(j), detailWidth); hasEnded {
-			t.row(append(cells, cmp.Or(detail, "-"), formatRunTime(j))...)
-		} else {
-			t.row(append(cells, detail)...)
-		}
-	}
-	t.flush()
-	if list.Next != "" {
-		fmt.Fprintf(w, "next page: --after %s\n", printable(list.Next))
-	}
-	if list.Note != "" {
-		fmt.Fprintln(w, printable(list.Note))
-	}
-}
-
-// formatRunTime returns how long the last attempt of an ended job took, or "-" if that is unknown.
-func formatRunTime(j *api.Job) string {
-	if len(j.Attempts) == 0 || !j.State.Ended() {
-		return "-"
-	}
-	last := j.Attempts[len(j.Attempts)-1]
-	if last.StartedAt.IsZero() || last.EndedAt.IsZero() {
-		return "-"
-	}
-	return max(last.EndedAt.Sub(last.StartedAt), 0).Round(time.Millisecond).String()
-}
-
-// jobDetail returns the DETAIL column of "fairlead jobs". A framework's retry says that it is one, and shows the error
-// that caused it until it starts.
-func jobDetail(j *api.Job) string {
-	detail := stateDetail(j)
-	switch {
-	case !j.Retry:
-		return detail
-	case detail == "" || !j.NextAt.IsZero():
-		detail = strings.TrimSpace("retry " + detail)
-	default:
-		detail = "retry, " + detail
-	}
-	if j.RetryError != "" {
-		detail += ": " + firstLine(j.RetryError)
-	}
-	return detail
-}
-
-// stateDetail returns what matters most in the job's state: its place in the queue, its next attempt, its progress, or
-// its output or error.
-func stateDetail(j *api.Job) string {
-	var last api.JobAttempt
-	if n := len(j.Attempts); n > 0 {
-		last = j.Attempts[n-1]
-	}
-	switch {
-	case j.HeldBack != nil:
-		return formatAhead(j) + " ahead, held back by " + heldBackBy(j.HeldBack)
-	case j.Ahead != nil:
-		return formatAhead(j) + " ahead"
-	case !j.NextAt.IsZero():
-		return strings.TrimSuffix("in "+formatSeconds(max(time.Until(j.NextAt), 0).Seconds())+": "+firstLine(last.Error), ": ")
-	case j.State == api.JobRunning:
-		return strings.TrimSpace(last.Agent + " " + string(j.Progress))
-	default:
-		return cmp.Or(string(j.Output), firstLine(last.Error), j.Reason)
 	}
 }
 

@@ -42,25 +42,29 @@ func (o idOwners) only(what, id string) (*string, error) {
 // an id and no key, that is the key of the only tenant with such a job. The change then cannot reach the job of another
 // tenant that publishes meanwhile.
 func tenantOfJob(ctx context.Context, c *client.Client, queue, id string, key *string) (*string, error) {
-	if id == "" || key != nil {
-		return key, nil
+	return tenantOfID(ctx, c, queue, api.JobQuery{ID: id, Key: key}, "an unfinished job", func(job *api.Job) bool { return !job.State.Ended() })
+}
+
+// tenantOfDoneJob is like tenantOfJob, for the done jobs that q selects.
+func tenantOfDoneJob(ctx context.Context, c *client.Client, queue string, q api.JobQuery) (*string, error) {
+	return tenantOfID(ctx, c, queue, q, "a done job", func(job *api.Job) bool { return job.State == api.JobDone })
+}
+
+func tenantOfID(ctx context.Context, c *client.Client, queue string, q api.JobQuery, what string, counts func(*api.Job) bool) (*string, error) {
+	if q.ID == "" || q.Key != nil {
+		return q.Key, nil
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, indexTimeout, errAgentTimeout)
-	defer cancel()
-	owners, q := idOwners{}, api.JobQuery{ID: id}
-	for more := true; more; more = q.After != "" {
-		list, err := c.Jobs(ctx, queue, q)
-		if err != nil {
-			return nil, err
-		}
-		for i := range list.Jobs {
-			if job := &list.Jobs[i]; !job.State.Ended() {
-				owners[job.Key] = true
-			}
-		}
-		q.After = list.Next
+	list, err := listJobs(ctx, c, queue, q, true)
+	if err != nil {
+		return nil, err
 	}
-	return owners.only("an unfinished job", id)
+	owners := idOwners{}
+	for i := range list.Jobs {
+		if counts(&list.Jobs[i]) {
+			owners[list.Jobs[i].Key] = true
+		}
+	}
+	return owners.only(what, q.ID)
 }
 
 // tenantOfDeadLetter is like tenantOfJob, for the dead letters that q selects.
@@ -72,7 +76,7 @@ func tenantOfDeadLetter(ctx context.Context, c *client.Client, queue string, q a
 	defer cancel()
 	latest, err := latestDeadLetter(ctx, c, queue, q)
 	if latest == nil {
-		return nil, explainOlderAgent(err)
+		return nil, err
 	}
 	return &latest.Key, nil
 }
@@ -84,7 +88,7 @@ func latestDeadLetter(ctx context.Context, c *client.Client, queue string, q api
 	for more := true; more; more = q.After != "" {
 		list, err := c.DeadPage(ctx, queue, q)
 		if err != nil {
-			return nil, err
+			return nil, nameOlderAgent(ctx, c, err)
 		}
 		for i := range list.Dead {
 			latest = &list.Dead[i]

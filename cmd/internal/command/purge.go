@@ -36,8 +36,7 @@ func (a *app) purgeCommand() *cobra.Command {
 cannot be undone. Running jobs, delayed jobs and dead letters are not deleted. Jobs that are
 published after the purge starts are not deleted either.
 
-With --kind, only jobs of that kind are deleted. If the agent or the queue's leader is too old to
-support --kind, the command fails and deletes nothing.`,
+With --kind, only jobs of that kind are deleted.`,
 		Example: `  fairlead purge orders
   fairlead purge orders --key acme --yes
   fairlead purge orders --kind send-invoice
@@ -67,7 +66,7 @@ support --kind, the command fails and deletes nothing.`,
 		}
 		sum, err := a.purgeAll(ctx, c, r, waiting)
 		if err != nil {
-			return explainOlderAgent(err)
+			return err
 		}
 		if hasDelayedJobs(before) { // their number changes during a purge, and is not known by tenant or kind
 			a.warnf(`queue %[1]s has delayed jobs, which a purge leaves: see them with "fairlead delayed list %[1]s", `+

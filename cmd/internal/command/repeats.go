@@ -13,17 +13,17 @@ import (
 // values means both. With any other flag, a later value overrides an earlier one, such as the default in a wrapper script.
 var selectingFlags = map[string][]string{
 	"cancel":           {"id", "key", "kind", "seq"},
-	"dead list":        deadFilterFlags,
-	"dead purge":       deadFilterFlags,
-	"dead retry":       append([]string{"all"}, deadFilterFlags...),
-	"dead show":        deadFilterFlags,
-	"dead summary":     deadFilterFlags,
+	"dead list":        filterNames,
+	"dead purge":       filterNames,
+	"dead retry":       append([]string{"all"}, filterNames...),
+	"dead show":        filterNames,
+	"dead summary":     filterNames,
 	"job":              {"id", "key"},
-	"jobs":             {"id", "key", "kind", "since", "state", "until"},
+	"jobs":             append([]string{"state"}, filterNames...),
 	"pause":            {"key", "kind"},
 	"peek":             {"key", "priority"},
 	"purge":            {"key", "kind"},
-	"rerun":            {"id", "key"},
+	"rerun":            append([]string{"all", "resume", "state"}, filterNames...),
 	"resume":           {"key", "kind"},
 	"schedules delete": {"key"},
 	"schedules list":   {"key"},
@@ -34,8 +34,6 @@ var selectingFlags = map[string][]string{
 	"signal":           {"id", "key", "seq"},
 	"wake":             {"all", "id", "key"},
 }
-
-var deadFilterFlags = []string{"error", "group", "id", "key", "kind", "reason", "since", "until"}
 
 func selectsJobs(command *cobra.Command, flag string) bool {
 	return slices.Contains(selectingFlags[strings.TrimPrefix(command.CommandPath(), command.Root().Name()+" ")], flag)

@@ -1,11 +1,13 @@
 package command
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -13,21 +15,10 @@ import (
 	"github.com/fairlead/fairlead/client"
 )
 
-// reruns is the JSON output of "fairlead rerun".
-type reruns struct {
-	Jobs   []api.Rerun   `json:"jobs"`
-	Failed []failedRerun `json:"failed"`
-}
-
-type failedRerun struct {
-	Seq   uint64     `json:"seq"`
-	Error *api.Error `json:"error"`
-}
-
 func (a *app) rerunCommand() *cobra.Command {
 	command := &cobra.Command{
-		Use:   "rerun QUEUE SEQ... | --id ID",
-		Short: "Run a job that is done once more",
+		Use:   "rerun QUEUE SEQ... | --id ID | --all [filters]",
+		Short: "Run jobs that are done once more",
 		Long: `Publish a copy of each given job. The job must be done, and the queue's history must have its
 payload, which needs the setting history.max_payload. For a dead letter, use "fairlead dead retry".
 
@@ -36,31 +27,72 @@ without steps or attempts, and obeys all limits and pauses. Each call makes anot
 the newest ended job with that id is copied.
 
 The copy of a Celery task continues its chain, and replaces the results of the task, its chain and
-its callbacks. If a job is refused, the others are still copied, and the exit code is 1.`,
+its callbacks. If a job is refused, the others are still copied, and the exit code is 1.
+
+With --all, the command copies the done jobs that match the filters when it starts, the oldest
+first. It shows their number, and asks. Of a job and its earlier reruns, it copies one. It skips a
+task that the chain of another selected task will run. If it is interrupted, repeat it with the same
+filters and the --resume that it has printed. No job then gets a second copy.`,
 		Example: `  fairlead rerun exports 1796000000000017
   fairlead rerun exports --id export-17 --key acme
-  fairlead jobs exports --state done --since 2h -o json | jq '.jobs[].seq' | xargs fairlead rerun exports`,
+  fairlead rerun exports --all --kind csv --since 2h
+  fairlead rerun exports --all --contains 4711`,
 		Args: cobra.MinimumNArgs(1),
 	}
-	socket, output, key := a.addAdminFlag(command), addOutputFlag(command, "table", "json"), addKeyFlag(command)
-	id := command.Flags().String("id", "", "the job's id")
+	socket, output, filter := a.addAdminFlag(command), addOutputFlag(command, "table", "json"), addFilters(command)
+	flags, yes := command.Flags(), addPurgeYesFlag(command)
+	all := flags.Bool("all", false, "copy all done jobs that match the filters")
+	resume := flags.String("resume", "", "go on with the interrupted --all that has printed this `token`")
+	state := flags.String("state", string(api.JobDone), "")
+	for _, name := range []string{"state", "reason", "group"} { // a command line of "jobs" may have them
+		_ = flags.MarkHidden(name)
+	}
 	command.ValidArgsFunction = completeQueue(socket)
-	command.RunE = socket.withClient(func(ctx context.Context, c *client.Client, args []string) error {
-		refs, err := parseJobRefs(args[1:], *id, key())
-		if err != nil {
+	command.RunE = socket.withClient(func(ctx context.Context, c *client.Client, args []string) (err error) {
+		isFilter := func(name string) bool { return flags.Changed(name) && name != "id" && name != "key" }
+		switch {
+		case !strings.EqualFold(*state, string(api.JobDone)) || flags.Changed("reason") || flags.Changed("group"):
+			return usagef(`only done jobs can be rerun: for dead ones, use "fairlead dead retry"`)
+		case *all && len(args) > 1:
+			return usagef("select jobs either by SEQ, or with --all and filters")
+		case !*all && (slices.ContainsFunc(filterNames, isFilter) || flags.Changed("resume")):
+			return usagef("filters and --resume need --all, which copies every job that matches")
+		case !*all:
+			return a.rerunNamed(ctx, c, args, filter.jobs(), output)
+		}
+		r := &bulkRerun{app: a, client: c, queue: args[0], token: newRerunToken()}
+		if flags.Changed("resume") {
+			r.token, err = parseRerunToken(*resume)
+		}
+		if err = cmp.Or(err, filter.checkNoneEmpty()); err != nil {
 			return err
 		}
-		done, err := a.rerunEach(ctx, c, args[0], refs)
-		if len(done.Jobs)+len(done.Failed) == 0 {
-			return err
-		}
-		return errors.Join(err, printResult(a, output, done, func(w io.Writer, done *reruns) {
-			for _, job := range done.Jobs {
-				fmt.Fprintf(w, "job %d runs again as job %d\n", job.Of, job.Seq)
-			}
-		}))
+		filter.now = r.token.began
+		return r.run(ctx, filter.jobs(), !*yes && isTerminal(a.stdin), output)
 	})
 	return command
+}
+
+// rerunNamed copies the jobs that the command line names by sequence, or by the id in q. The first argument is the queue.
+func (a *app) rerunNamed(ctx context.Context, c *client.Client, args []string, q api.JobQuery, output *choiceFlag) error {
+	refs, err := parseJobRefs(args[1:], q.ID, q.Key)
+	if err != nil {
+		return err
+	}
+	done, err := a.rerunEach(ctx, c, args[0], refs)
+	if len(done.Jobs)+len(done.Failed) == 0 {
+		return err
+	}
+	return errors.Join(err, printResult(a, output, done, func(w io.Writer, done *api.Reruns) {
+		for _, job := range done.Jobs {
+			fmt.Fprintf(w, "job %d runs again as job %d\n", job.Of, job.Seq)
+		}
+	}))
+}
+
+// refusesOneJob reports whether the error of a rerun says nothing about other jobs.
+func refusesOneJob(e *api.Error) bool {
+	return e.Code == api.CodeNotRerunnable || e.Code == api.CodeUnknownJob
 }
 
 // parseJobRefs is like parseJobRef, but accepts several sequence numbers. A repeated one counts once.
@@ -79,8 +111,8 @@ func parseJobRefs(args []string, id string, key *string) (refs []client.JobRef, 
 
 // rerunEach copies the jobs in order. It goes on after a refusal that concerns only one job, and stops at any other error. The
 // result is valid even with an error.
-func (a *app) rerunEach(ctx context.Context, c *client.Client, queue string, refs []client.JobRef) (*reruns, error) {
-	done := &reruns{Jobs: []api.Rerun{}, Failed: []failedRerun{}}
+func (a *app) rerunEach(ctx context.Context, c *client.Client, queue string, refs []client.JobRef) (*api.Reruns, error) {
+	done := &api.Reruns{Jobs: []api.Rerun{}, Failed: []api.FailedRerun{}}
 	for i, ref := range refs {
 		callCtx, cancel := context.WithTimeoutCause(ctx, indexTimeout, errAgentTimeout)
 		job, err := c.Rerun(callCtx, queue, ref)
@@ -89,12 +121,12 @@ func (a *app) rerunEach(ctx context.Context, c *client.Client, queue string, ref
 		case err == nil:
 			done.Jobs = append(done.Jobs, *job)
 		case len(refs) == 1:
-			return done, explainOlderAgent(err)
-		case ok && (refusal.Code == api.CodeNotRerunnable || refusal.Code == api.CodeUnknownJob):
-			done.Failed = append(done.Failed, failedRerun{ref.Seq, refusal})
+			return done, err
+		case ok && refusesOneJob(refusal):
+			done.Failed = append(done.Failed, api.FailedRerun{Seq: ref.Seq, Error: refusal})
 			a.warnf("%s", printable(refusal.Message))
 		default:
-			return done, fmt.Errorf("stopped at job %d, with %d more not tried: %w", ref.Seq, len(refs)-i-1, explainOlderAgent(err))
+			return done, fmt.Errorf("stopped at job %d, with %d more not tried: %w", ref.Seq, len(refs)-i-1, err)
 		}
 	}
 	if len(done.Failed) > 0 {

@@ -27,7 +27,7 @@ The pause stores your login name and --reason. "schedules list" and the dashboar
 	reason := command.Flags().String("reason", "", "why the schedule is paused, for other operators to read")
 	setQuery(a, command, a.addAdminFlag(command), func(ctx context.Context, c *client.Client, args []string) (*api.Paused, error) {
 		done, err := c.PauseSchedule(ctx, args[0], args[1], *key, *reason)
-		return done, explainOlderAgent(err)
+		return done, err
 	}, func(w io.Writer, p *api.Paused) { fmt.Fprintf(w, "schedule %s is paused\n", printable(p.Schedule)) })
 	return command
 }
@@ -43,7 +43,7 @@ func (a *app) schedulesResumeCommand() *cobra.Command {
 	key := command.Flags().String("key", "", "the schedule's tenant")
 	setQuery(a, command, a.addAdminFlag(command), func(ctx context.Context, c *client.Client, args []string) (*api.Paused, error) {
 		done, err := c.ResumeSchedule(ctx, args[0], args[1], *key)
-		return done, explainOlderAgent(err)
+		return done, err
 	}, func(w io.Writer, p *api.Paused) { fmt.Fprintf(w, "schedule %s is resumed\n", printable(p.Schedule)) })
 	return command
 }

@@ -13,8 +13,8 @@ func TestDeadLettersAreNotChangedWithAnEmptyFilter(t *testing.T) {
 	s := newDevShell(t)
 	s.mustRun(0, "publish", "default", "x")
 	s.report(s.take(), http.StatusNoContent, "POST", "/reject", "")
-	for _, command := range []string{"dead retry default --all", "dead retry default --key=", "dead purge default"} {
-		for _, flag := range []string{"--reason", "--id", "--kind", "--error", "--group", "--since", "--until"} {
+	for _, command := range []string{"dead retry default --all", "dead retry default --key=", "dead purge default", "rerun default --all"} {
+		for _, flag := range []string{"--reason", "--id", "--kind", "--error", "--group", "--contains", "--since", "--until"} {
 			s.mustRun(exitUsage, append(strings.Fields(command), flag, "")...)
 		}
 	}

@@ -43,7 +43,7 @@ finds the signal later. The first value wins, so it is safe to repeat the comman
 		defer cancel()
 		sent, err := c.Signal(ctx, args[0], to, args[1], json.RawMessage(value.Data))
 		if err != nil {
-			return explainOlderAgent(err)
+			return err
 		}
 		return writeJSONLine(a.stdout, sent)
 	})

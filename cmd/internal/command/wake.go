@@ -52,7 +52,7 @@ are not. To end the snooze of a whole tenant or queue, use "fairlead resume".`,
 		defer cancel()
 		woken, err := c.Wake(ctx, args[0], r)
 		if err != nil {
-			return explainOlderAgent(err)
+			return err
 		}
 		return printResult(a, output, woken, printWoken)
 	})
