@@ -102,7 +102,7 @@ func (a *Agent) releaseJobs(ctx context.Context) error {
 	if len(left) > 0 {
 		a.log.Info("running jobs stay with their workers, and the next agent adopts them", "jobs", len(left))
 	}
-	// An older leader would let the lease's next holder run the job again before its worker has reconnected.
+	// The lease stays taken until it expires, so that the job's worker has time to reconnect.
 	if slices.ContainsFunc(left, func(m *broker.Message) bool { return a.needsLease(m.Queue) }) {
 		a.node.Leases.Abandon()
 	}

@@ -2,7 +2,7 @@ package config
 
 import "github.com/fairlead/fairlead/internal/base/parse"
 
-// allowUnsyncedVariable gives nats.allow_unsynced its default. Unlike the setting, it is harmless to older releases.
+// allowUnsyncedVariable gives nats.allow_unsynced its default. Unlike the setting, it is harmless to 1.3.0.
 const allowUnsyncedVariable = "FAIRLEAD_ALLOW_UNSYNCED"
 
 // IsOnDisk reports whether the queue's jobs are stored in files.

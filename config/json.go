@@ -28,9 +28,8 @@ func (q Queue) MarshalJSON() ([]byte, error) {
 	return data, err
 }
 
-// storedCancelSingle is the JSON key that represents app_cancel: single in a stored definition. A separate key keeps
-// app_cancel a boolean, which older agents can parse. Those agents log a warning about the unknown key, and follow
-// their own configuration.
+// storedCancelSingle is the JSON key that represents app_cancel: single in a stored definition. Stored definitions have
+// app_cancel as a boolean.
 const storedCancelSingle = "app_cancel_single"
 
 // storedValue converts v, the value of the setting f, to the form that encoding/json marshals for a stored queue

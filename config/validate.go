@@ -99,7 +99,7 @@ func (d *decoder) checkQueue(at string, q *Queue) {
 		limits+".overflow", "the value is \"ring\", but the queue has no size limit: set max_messages, max_bytes or max_messages_per_key")
 	if l.Overflow == OverflowNone {
 		d.check(l.MaxMessages+l.MaxBytes+l.MaxMessagesPerKey > 0, limits+".overflow", "the value is \"none\", but the queue has limits: write \"reject\" or \"ring\", or remove the limits")
-		q.Limits.Overflow = OverflowReject // equivalent without limits, and older versions can read it
+		q.Limits.Overflow = OverflowReject // equivalent without limits, and stored definitions have it in this form
 	}
 	d.check(l.MaxBytes > 0 && l.MaxPayload > l.MaxBytes, limits+".max_payload", "the value is %s, but a job that large would not fit into max_bytes (%s)", formatSize(l.MaxPayload), formatSize(l.MaxBytes))
 	// A ring evicts a job by taking it as a worker would. That is not possible if the queue limits how its jobs are

@@ -21,7 +21,7 @@ type Record struct {
 	TTL       time.Duration `json:"ttl"`                 // how long other candidates wait for a renewal
 	Successor string        `json:"successor,omitempty"` // in a release, the candidate that should claim first; "" is any
 	// Reserved is how many numbers after Fence also belong to the holder; see Config.Reserved. The stored fence is the last of
-	// them, so that the next claim is higher even if an older version makes it.
+	// them, so that the next claim is higher than all of them.
 	Reserved uint64 `json:"reserved,omitempty"`
 }
 

@@ -66,7 +66,7 @@ type CancelRequest struct {
 	ID  string  `json:"id,omitempty"`
 	Seq uint64  `json:"seq,omitempty"`
 	Key *string `json:"key,omitempty"` // with ID, cancel only this tenant's jobs
-	// Kind selects the jobs of one kind, alone or with Key. Agents up to 0.6.0 refuse it.
+	// Kind selects the jobs of one kind, alone or with Key.
 	Kind *string `json:"kind,omitempty"`
 	// Max and Until let a client show progress while it cancels all of a tenant's jobs. Max limits the jobs that one
 	// call cancels, and 0 means no limit. While the response has More set, repeat the call with the response's Until.

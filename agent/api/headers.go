@@ -74,11 +74,10 @@ const (
 )
 
 // HeaderDelivery is set on a publish, a batch or an event that a handler sends while it runs. Its value is the token of
-// the handler's delivery. Agents before 0.8.0 ignore it on a batch, and otherwise answer [CodeInvalidHeader].
+// the handler's delivery.
 const HeaderDelivery = "Fairlead-Delivery"
 
-// HeaderSignals, set to "true" on a request for a job's steps, adds the outcomes of the job's waits to the list. It is a
-// header because older agents ignore it, whereas they refuse an unknown parameter.
+// HeaderSignals, set to "true" on a request for a job's steps, adds the outcomes of the job's waits to the list.
 const HeaderSignals = "Fairlead-Signals"
 
 // HeaderProcess identifies the process that opens a session. The agent assumes that sessions with the same value crash

@@ -24,8 +24,7 @@ const (
 )
 
 // Standings asks the leader of the named queue whether each of the given messages still blocks other publishes with its
-// id. It returns one status for each message. An older leader cannot answer this question. All statuses are then zero,
-// which means that the ids are still blocked.
+// id. It returns one status for each message.
 func (c *Client) Standings(ctx context.Context, name string, holders []queue.Holder) ([]queue.Standing, error) {
 	answer, err := c.Lead(ctx, name, leader.Do{Standings: holders})
 	if err != nil {

@@ -22,7 +22,7 @@ import (
 // queue's stream: a stand-in that names the job's handle. A repeat follows the marker to the job. If it finds none, the
 // first publish has failed or is still under way, and the repeat stores the job under the same handle and message id.
 //
-// An older agent ignores the token, and stores a job with a dedup window under the job's id. So a publish with both a
+// An agent of 1.3.0 ignores the token, and stores a job with a dedup window under the job's id. So a publish with both a
 // token and a window does the same while the queue has such an agent, and while JetStream remembers the job's id.
 
 const (

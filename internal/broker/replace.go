@@ -79,7 +79,7 @@ func (j *publishOp) replaceWith(r *queue.Replacement, since time.Time) (Receipt,
 }
 
 // storeVersion stores a job that replaces older jobs with the same id. It first uses the job's id as the message id. If
-// JetStream reports that an earlier job has that id, storeVersion records the earlier job in r.First, and stores the
+// JetStream reports that an earlier job has that id, storeVersion stores the
 // new job under a generated message id. See replaceWith for the since argument.
 func (j *publishOp) storeVersion(r *queue.Replacement, since time.Time) (Receipt, error) {
 	if j.queue.OrderedKeys || j.queue.SingleActiveConsumer {
@@ -101,7 +101,6 @@ func (j *publishOp) storeVersion(r *queue.Replacement, since time.Time) (Receipt
 	if !since.IsZero() {
 		first.Since = since
 	}
-	r.First = first
 	return j.writeVersion(r, first.Since, true)
 }
 

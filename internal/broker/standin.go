@@ -36,7 +36,6 @@ func (j *publishOp) storeStandIn(m *nats.Msg) (Receipt, error) {
 	if !headers.HasWindow(m.Header) || strings.HasPrefix(m.Header.Get(headers.MsgID), generatedIDPrefix) || j.willBeRefused() {
 		return Receipt{}, nil
 	}
-	// An older leader remembers that a message has ended only if the message has an id.
 	id := m.Header[headers.ID]
 	standIn := &nats.Msg{Subject: m.Subject, Header: nats.Header{headers.MsgID: m.Header[headers.MsgID], headers.ID: id, headers.StandIn: id}}
 	headers.SetExpiry(standIn.Header, time.Unix(1, 0), time.Now(), j.queue.DedupWindow)

@@ -31,7 +31,7 @@ func (c *Capsule) toMessages(s *source, r *leader.TakeResult, tenure *broker.Ten
 }
 
 // toMessage converts the i-th job in a leader's reply into a message for an app. The attempt limit and the time limit
-// come from this agent's copy of the queue's settings, so they apply even if the leader runs an older version.
+// come from this agent's copy of the queue's settings.
 func (c *Capsule) toMessage(def *config.Queue, r *leader.TakeResult, i int, tenure *broker.Tenure) *broker.Message {
 	job := &r.Taken[i]
 	m := broker.NewMessage(def.Name, job)
@@ -39,7 +39,7 @@ func (c *Capsule) toMessage(def *config.Queue, r *leader.TakeResult, i int, tenu
 	m.MaxAttempts, m.TimeLimit = queue.AttemptLimit(def.Retry.MaxAttempts, job.Excused), cmp.Or(m.Timeout, def.Timeout)
 	m.GiveWayAfter = def.GiveWayAfter()
 	m.UnknownKindGrace = def.UnknownKindGrace
-	if m.MaxAttempts > 0 { // the setting may have fallen, and an older leader forgets excused attempts
+	if m.MaxAttempts > 0 { // the setting may have fallen
 		m.MaxAttempts = max(m.MaxAttempts, m.Attempt)
 	}
 	if m.Unusable {

@@ -23,8 +23,8 @@ type Note struct {
 type NoteJob struct {
 	Token    string    `json:"token"`
 	Deadline time.Time `json:"deadline"` // when its lease ends
-	// StoredNote spares the next agent a read of the job's payload. It is zero if the agent did not know the job's headers, and in
-	// the note of 1.1.0.
+	// StoredNote spares the next agent a read of the job's payload. It is zero if the agent did not know the job's headers,
+	// and in a note that 1.1.0 has stored.
 	Stored StoredNote `json:"stored,omitzero"`
 }
 

@@ -12,8 +12,7 @@ import (
 type PauseError struct {
 	Delay  time.Duration
 	Reason string
-	// Room is set if a step has found no room. The job then pauses until there is room, and only a leader up to 0.7.0
-	// resumes it after Delay.
+	// Room is set if a step has found no room. The job then pauses until there is room, however long Delay is.
 	Room journal.Room
 }
 

@@ -34,7 +34,7 @@ type Settlement struct {
 	cause  api.Cause
 
 	wholeKey   bool          // snooze all of the tenant's jobs
-	wholeQueue bool          // snooze all tenants; wholeKey is set too, as a fallback for older leaders
+	wholeQueue bool          // snooze all tenants; wholeKey is set too
 	cost       *int64        // nil means the cost declared at publish
 	output     api.JSON      // ack
 	dropped    bool          // ack: the app could not send its output

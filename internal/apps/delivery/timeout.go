@@ -38,7 +38,7 @@ func (e *entry) nextCheck() instant {
 // ignored.
 func (e *entry) timeoutReturn(cost *int64) pendingReturn {
 	reason := "timeout: the attempt reached its time limit"
-	if e.m.TimeLimit > 0 { // an older leader does not tell the limit of an adopted job
+	if e.m.TimeLimit > 0 { // it is unknown if the job was adopted without its attempt
 		reason = fmt.Sprintf("timeout: the attempt took longer than %v", e.m.TimeLimit)
 	}
 	how := queue.Settlement{Result: queue.TimedOut, Delay: queue.Backoff, Reason: reason, Cost: cost}

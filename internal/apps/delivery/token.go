@@ -46,9 +46,9 @@ func splitToken(token string) (boot, reference string, ok bool) {
 }
 
 // origin is the part of a token with which another agent can continue the delivery on the same terms. It follows the
-// delivery id, where older agents ignore it, in the form "_lease_process_capsule".
+// delivery id in the form "_lease_process_capsule".
 type origin struct {
-	lease   time.Duration // 0 in the token of an older agent
+	lease   time.Duration // 0 if the token names none
 	process string        // the result of markOf, or "" if the worker has no session that it could open again
 	capsule string
 }

@@ -17,7 +17,7 @@ const (
 )
 
 // These patterns match the first line of the reason with which a worker reports that it does not know a job's kind.
-// They are for clients up to 0.7.0, which send no cause.
+// They are for workers that send no cause.
 var (
 	// noHandler matches the four clients, and Celery.
 	noHandler = regexp.MustCompile(`^(.*no handler for the kind "|NotRegistered: the worker )`)

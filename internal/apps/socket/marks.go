@@ -9,7 +9,7 @@ import (
 )
 
 // A program that writes a row of an outbox cannot ask for the queue's levels and plans. So it marks the values that depend on
-// them, and the agent resolves those here. The marks are fields of their own, which an older agent refuses.
+// them, and the agent resolves those here.
 
 // maxRelativePriority bounds the priorities of api.ScaleRelative on both sides.
 const maxRelativePriority = 100

@@ -44,7 +44,7 @@ var forbiddenScheduleHeaders = []string{api.HeaderID, api.HeaderDelay, api.Heade
 // ParseStored builds a job from the headers and payload that a schedule has stored. It validates them against the
 // queue's current settings, like a publish through the socket. The result has no tenant key.
 func ParseStored(q *config.Queue, h http.Header, data []byte) (broker.Publication, error) {
-	if name := api.HeaderPrefix + api.OnceHeader; h.Get(name) != "" { // an older agent has stored it
+	if name := api.HeaderPrefix + api.OnceHeader; h.Get(name) != "" { // 1.3.0 has stored it with the schedule
 		h = h.Clone()
 		h.Del(name)
 	}
@@ -145,7 +145,7 @@ func (x *exchange) readStoredPublish(s *recurring.Schedule) error {
 			delete(s.Header, name)
 		}
 	}
-	if d.hasLockLimit { // a leader of version 0.5.0 reads only digits
+	if d.hasLockLimit { // it is stored as plain digits
 		s.Header.Set(api.HeaderLockLimit, strconv.Itoa(max(d.LockLimit, 1)))
 	}
 	if d.Compress { // also if the body arrived compressed

@@ -13,7 +13,6 @@
 //
 // # Non-guarantees
 //
-//   - Agents before 0.6.0 ignore holds, and 0.6.0 ignores them for dead letters.
 //   - A kept original counts towards the limits of delayed jobs until the hold ends. A publisher at such a limit is refused for that long.
 package backuphold
 

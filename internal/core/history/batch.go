@@ -51,8 +51,7 @@ type Entry struct {
 }
 
 // RestoredTerm is the term of a batch of restored ends. Such an end lacks the job's output, so it counts only while the history
-// has no other entry that shows the job as done. Versions before 1.3.0 take the batch for that of a deposed leader, and
-// ignore the ends that they already have.
+// has no other entry that shows the job as done.
 const RestoredTerm = -1
 
 // RestoredBareTerm is like [RestoredTerm], but for acks that had no output. A repeated ack cannot add one to such an end.

@@ -7,7 +7,7 @@ import (
 )
 
 // Input is the payload and the headers of a done job, as its message had them. An entry stores it in the field kept_input,
-// which versions before 1.3.0 ignore. They would show the fields of [api.Job] to anybody who can look the job up.
+// apart from the fields of [api.Job], which anybody who can look the job up may see.
 type Input struct {
 	Header map[string][]string `json:"header,omitempty"`
 	Data   []byte              `json:"data,omitempty"` // compressed if the headers say so
@@ -25,7 +25,7 @@ const (
 	NoRoom      Omission = "no_room"      // the entry would not fit into a message
 	NoMemory    Omission = "no_memory"    // the leader held too many unwritten payloads
 	Unreadable  Omission = "unreadable"   // the leader could not read the job's message
-	NotRecorded Omission = "not_recorded" // the entry was written without the setting, or by an older leader
+	NotRecorded Omission = "not_recorded" // the entry was written without the setting
 )
 
 // Size estimates the bytes that the input adds to an entry. It is 0 for nil.

@@ -146,7 +146,7 @@ func (r *Registry) isErased(key string, seq uint64) bool {
 // duplicate, and returns the job that holds the id. Claim is idempotent.
 //
 // The second argument is the handle of a job whose id was freed according to a marker in the stream, or "". It is
-// needed because an older agent can cancel a delayed job without recording that in the journal.
+// needed for stores in which an early version has cancelled a delayed job without recording that in the journal.
 func (r *Registry) Claim(job *delayed.Job, withdrawn string) Claim {
 	key := delayed.Key(job.Line, job.ID)
 	delete(r.expected, key)

@@ -33,9 +33,6 @@ type Replacement struct {
 	journal.Newest               // the job itself; Since is its publish time
 	ID             string        `json:"id"`               // the tenant and the job's id
 	Within         time.Duration `json:"within,omitempty"` // a job that has waited this long is not replaced; 0 means no limit
-	// First is an earlier job with the same id that was published without the replace option, or the zero value. Only
-	// older leaders use it.
-	First journal.Newest `json:"first,omitzero"`
 }
 
 // Newest returns the latest job that was published with the replace option for the given id. In the result, Turn is a

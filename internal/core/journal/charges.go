@@ -9,7 +9,7 @@ import (
 )
 
 // StepCharge is the declared cost of a step that is not known to be stored. The journal keeps it so that any leader can
-// recognize a repeated charge, and corrects the cost exactly once. Agents up to 0.6.0 ignore it.
+// recognize a repeated charge, and corrects the cost exactly once.
 type StepCharge struct {
 	Step     string   `json:"step,omitempty"`
 	Cost     int64    `json:"cost,omitempty"`

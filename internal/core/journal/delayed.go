@@ -13,8 +13,7 @@ import (
 const Superfluous = "superfluous"
 
 // Delayed records the leader's decisions about one delayed job. [State.Delayed] keeps the entries by the job's handle.
-// Most delayed jobs have no entry until they are due. Older versions of Fairlead skip these entries, and decide from
-// the stream of delayed jobs alone.
+// Most delayed jobs have no entry until they are due.
 type Delayed struct {
 	Line      string  `json:"line"`
 	ID        string  `json:"id,omitempty"`   // the id that its publisher set

@@ -28,8 +28,8 @@
 //	scanned the positions of the sources reflect all messages up to this one
 //
 // The back of a job that pauses between its steps also has the reason ([Pause]), what the attempt has paid ([Payment])
-// and the job's progress. The use of a budget with a cost_burst also has the window that bounds its refunds. Agents up to
-// 0.6.0 ignore these fields. A pause for storage also has the [Room] that the job needs. Agents up to 0.7.0 see a snooze.
+// and the job's progress. The use of a budget with a cost_burst also has the window that bounds its refunds. A pause for
+// storage also has the [Room] that the job needs.
 //
 // Records are JSON, so that people can read them:
 //

@@ -9,8 +9,8 @@ import (
 // IDs holds the state that is needed to deduplicate jobs by id and to retry dead letters: which finished messages have
 // given up their ids or were superseded, and which ids are reserved.
 //
-// Most of this state is derived from operations that every version of Fairlead writes. An older version leaves it out
-// of its snapshots, which has no other effect.
+// Most of this state is derived from operations that every version of Fairlead writes. The snapshots of early versions lack
+// it, which has no other effect.
 type IDs struct {
 	// Withdrawn has the messages that were cancelled, purged, evicted or found expired. Their ids may be published
 	// again. The leader drops entries that are older than the dedup window.

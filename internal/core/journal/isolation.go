@@ -64,8 +64,7 @@ type Terms struct {
 	Started   Instant       `json:"started,omitempty"`   // 0 if unknown
 	Timeout   time.Duration `json:"timeout,omitempty"`   // 0 means no time limit
 	Surcharge int64         `json:"surcharge,omitempty"` // the declared cost minus the default cost of 1
-	// Left is true if the job's agent has stopped cleanly, and has left the job for the next one to adopt. Older agents
-	// ignore it.
+	// Left is true if the job's agent has stopped cleanly, and has left the job for the next one to adopt.
 	Left bool `json:"left,omitempty"`
 }
 

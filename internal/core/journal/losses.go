@@ -18,7 +18,7 @@ const (
 // Do not change a Losses in place. It is part of a [Stream] value that several records share.
 type Losses struct {
 	// From is the sequence below which all losses have been counted. It is 0 until a leader has determined which gaps
-	// existed beforehand: older versions and replaced streams leave gaps that are not losses.
+	// existed beforehand: the stores of early versions and replaced streams have gaps that are not losses.
 	From uint64 `json:"from,omitempty"`
 	// Gaps is the number of unfinished sequences at or above From that are known to be missing. They are not counted
 	// again.

@@ -90,7 +90,8 @@ type Op struct {
 	Charge *StepCharge
 	// Overwrite is true for a Clean whose Seqs must be overwritten on the server's disk.
 	Overwrite bool
-	// Bare is true for the Done of an ack that has no output, in a queue with a history. Older agents ignore it, and never set it.
+	// Bare is true for the Done of an ack that has no output, in a queue with a history. The records of versions before 1.3.0
+	// lack it.
 	Bare bool
 	// Position is used by Source. nil deletes the source's entry.
 	Position *SourcePosition

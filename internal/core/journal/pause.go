@@ -7,8 +7,7 @@ import (
 	"github.com/fairlead/fairlead/internal/core/holds"
 )
 
-// Pause says why a job has paused between its steps. The zero value means that it has not. An older agent ignores the
-// value, and sees an ordinary snooze.
+// Pause says why a job has paused between its steps. The zero value means that it has not.
 type Pause uint8
 
 // The reasons for a pause; see [api.PauseReason].

@@ -43,7 +43,7 @@ type Record struct {
 	Seen Mark
 	Ops  []Op
 	Part *Part
-	// Stream is the stream that the journal describes. It is nil if Lead is set, and in the records of older agents.
+	// Stream is the stream that the journal describes. It is nil if Lead is set, and in the records of early versions.
 	Stream   *Stream
 	Features Features
 	Sharing  Sharing // not set if Lead is

@@ -6,7 +6,7 @@ import "strconv"
 const PartsPerSlot = 100
 
 // Sharing is what a leader has learnt for fair_share.spare_slots. Without it, a tenant whose jobs hang would take the
-// kept slots after each restart. It is only a hint: older agents ignore it, and their records drop it.
+// kept slots after each restart. It is only a hint.
 type Sharing struct {
 	QuietSlots int64   `json:"quiet"` // the slots that quiet tenants usually hold, times PartsPerSlot
 	SharedAt   Instant `json:"at"`    // when a second tenant last had a job

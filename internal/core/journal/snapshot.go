@@ -228,7 +228,7 @@ func decodeState(parts [][]byte) (*State, error) {
 	maps.Copy(s.Charges, j.Charges)
 	maps.Copy(s.Begins, j.Begins)
 	for seq, lock := range j.Locks { // order does not matter: the entries are independent
-		if s.Back[seq].Final == "" { // leaders up to 0.7.0 let a failed job keep its lock
+		if s.Back[seq].Final == "" { // in snapshots up to 0.7.0, a failed job keeps its lock
 			s.Locks[seq] = intern(lock)
 		}
 	}

@@ -8,8 +8,7 @@ import (
 
 // Sources records how far JetStream has copied each source stream into the queue, so that the leader can recognize
 // messages that are copied twice. That can happen because JetStream derives its own position from the copies in the
-// queue, and the leader deletes those copies when their jobs are finished. Older versions of Fairlead ignore this
-// state, and deliver the duplicates.
+// queue, and the leader deletes those copies when their jobs are finished.
 type Sources struct {
 	// Scanned is the queue's sequence up to which every message is reflected in Positions.
 	Scanned uint64 `json:"scanned,omitempty"`

@@ -85,16 +85,15 @@ type Newest struct {
 	Since  time.Time `json:"since"`            // when the first of the versions that it replaces was published
 	Kept   string    `json:"kept,omitempty"`   // the Name of the last version that had waited too long to be replaced
 	// KeptBefore has the handles of earlier versions that were kept while they were delayed, separated by spaces. They may not have
-	// entered the queue yet. Older agents ignore it.
+	// entered the queue yet.
 	KeptBefore string `json:"kept_before,omitempty"`
 	// Freed is set when a job is withdrawn that JetStream does not know by this id: a delayed version, or a retried
-	// dead letter. Finished messages up to this sequence no longer hold the id. Older agents ignore it.
+	// dead letter. Finished messages up to this sequence no longer hold the id.
 	Freed uint64 `json:"freed,omitempty"`
 	// RetriedFrom is set if the version is the retry of a dead letter. Such a job is as old as its original, so it supersedes
 	// only the messages below this sequence, and not all below Seq.
 	RetriedFrom uint64 `json:"retried_from,omitempty"`
-	// Published is when this version was published, and Sweep describes the jobs that it has yet to replace. Older
-	// agents ignore both.
+	// Published is when this version was published, and Sweep describes the jobs that it has yet to replace.
 	Published Instant `json:"published,omitempty"`
 	Sweep     *Sweep  `json:"sweep,omitempty"`
 }

@@ -9,8 +9,8 @@ import (
 // can restore a backup or create a different stream under the same name, and the same sequences then refer to other
 // messages.
 //
-// Every record that a serving leader writes carries this identity. Older agents ignore it and write records without it,
-// which clears it from the state. That is intended, because such an agent might have switched to another stream.
+// Every record that a serving leader writes carries this identity. The records of early versions lack it, which clears it
+// from the state. That is intended, because their writer might have switched to another stream.
 type Stream struct {
 	// Origin is the stream's first_seq setting, which survives backup and restore. Fairlead sets it to the time of
 	// creation in microseconds. It is 0 for a stream that Fairlead did not create.
@@ -166,8 +166,8 @@ func (s *State) seenIsIntact(e *Evidence) bool { return e.AtSeen.Seq > 0 && e.At
 // seenIsReused reports whether the stream now has a different message under the sequence of s.Seen, the newest message
 // that the journal knows. It compares their stored times.
 //
-// It returns false directly after a [Cut] operation. An older agent lowers the sequence in s.Seen during a cut but
-// keeps the time of a lost message, so different times prove nothing then.
+// It returns false directly after a [Cut] operation. In the records of early versions, a cut lowers the sequence in s.Seen
+// but keeps the time of a lost message, so different times prove nothing then.
 func (s *State) seenIsReused(e *Evidence) bool {
 	justCut := s.Stream != nil && s.Stream.Fork.Seq == s.Seen.Seq+1
 	return e.AtSeen.Seq > 0 && e.AtSeen.Seq == s.Seen.Seq && !s.seenIsIntact(e) && !justCut
@@ -238,7 +238,7 @@ func (s *State) mismatch(e *Evidence) (from uint64, why Mismatch) {
 	from = e.Last + 1
 	if lost := s.lostFrom(e); lost > 0 {
 		from, why = lost, LostEnd
-	} else if s.Finished.hasFrom(from) { // an older leader trusted a sequence in a message's header
+	} else if s.Finished.hasFrom(from) { // the records of early versions can have a sequence from a message's header
 		why = Foreign
 	}
 	known := s.Stream

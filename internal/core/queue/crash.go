@@ -37,7 +37,7 @@ const (
 // Witness is an agent's report on whether other jobs were running in a worker process when it crashed.
 type Witness uint8
 
-// The zero Witness means that there is no report, because the agent is an older version or has died too.
+// The zero Witness means that there is no report, because the agent has died too.
 const (
 	SawNobody Witness = iota + 1
 	SawOthers

@@ -89,7 +89,7 @@ func (q *Queue) reclaim(b *Beat) {
 		}
 		switch r, _ := q.jobs.Delivery(seq); {
 		case r.Take >= b.Open || takes[seq] == r.Take:
-		case q.jobs.Get(seq).Told, // an older agent drops a revoked job as soon as it is told
+		case q.jobs.Get(seq).Told, // its agent has dropped it after the revocation
 			r.Token() != r.Delivery: // an app has the job, but the repeated request to adopt it came too late
 			q.endDelivery(&r, Settlement{Seq: seq, Result: TimedOut})
 		default:

@@ -14,14 +14,12 @@ import (
 
 // Numbers holds the statistics that a queue's status report shows.
 type Numbers struct {
-	Levels []LevelNumbers `json:"levels"`
-	Keys   []KeyNumbers   `json:"keys"`  // the tenants with the most jobs, largest first
-	Total  int            `json:"total"` // the number of tenants that have jobs
-	Held   []Held         `json:"held,omitempty"`
-	Odd    int            `json:"odd"`   // waiting jobs on subjects that no Fairlead publisher writes
-	Bytes  uint64         `json:"bytes"` // the size of the stream
-
-	// An older leader omits the remaining fields, so Usage is nil.
+	Levels     []LevelNumbers `json:"levels"`
+	Keys       []KeyNumbers   `json:"keys"`  // the tenants with the most jobs, largest first
+	Total      int            `json:"total"` // the number of tenants that have jobs
+	Held       []Held         `json:"held,omitempty"`
+	Odd        int            `json:"odd"`   // waiting jobs on subjects that no Fairlead publisher writes
+	Bytes      uint64         `json:"bytes"` // the size of the stream
 	Usage      *Usage         `json:"usage,omitempty"`
 	Busiest    []KeyNumbers   `json:"busiest,omitempty"` // the tenants with the most recent worker time, busiest first
 	Kinds      []api.KindStat `json:"kinds,omitempty"`

@@ -15,7 +15,7 @@ const maxLargeProgress = 4096
 // deadlineSlack is how far clocks and delays can move the end of a job's pause from the deadline of its wait.
 const deadlineSlack = 10 * time.Second
 
-// recognizeGivingWay marks a snooze of 0s as a pause if the leader has told the job to give way. Older clients do not
+// recognizeGivingWay marks a snooze of 0s as a pause if the leader has told the job to give way. Some workers do not
 // say that they pause, and they send the cost 0 if their handler has reported none.
 func recognizeGivingWay(j *jobs.Job, how *Settlement) {
 	if !j.AskedToGiveWay || how.Result != Snooze || how.Pause != 0 || how.Delay != 0 || scopeOf(how) != 0 {
@@ -38,7 +38,7 @@ func (q *Queue) Signal(now time.Time, seq uint64, deadline time.Time) {
 		j.Signalled = true
 	case j.State == jobs.BackingOff && past.Pause == journal.ForSignal:
 		q.makeReady(seq, past)
-	// A leader of 0.6.0 turns the pause into an ordinary snooze, which still ends at the deadline.
+	// The records of 0.6.0 have the pause as an ordinary snooze, which still ends at the deadline.
 	case j.State == jobs.BackingOff && past.Pause == 0 && past.Snoozes > 0 && q.state.Back[seq].Until.Sub(deadline).Abs() < deadlineSlack:
 		q.makeReady(seq, past)
 	}

@@ -44,7 +44,7 @@ func (q *Queue) Unsnooze(now time.Time, key *string) bool {
 	a.Snoozed = 0
 	q.saveAccount(*key, a)
 	q.wakeSnoozed(func(j *jobs.Job, scope journal.Scope) bool {
-		// An older leader writes no scope, but makes the job wait exactly as long as its tenant.
+		// The records of early versions have no scope, but make the job wait exactly as long as its tenant.
 		b := q.state.Back[j.Seq]
 		asked := scope == journal.OfKey || scope == 0 && b.Past.Snoozes > 0 && b.Until.Sub(until).Abs() < sameEndTolerance
 		return asked && q.keyOf(shareOfJob(j), j.Subject) == *key

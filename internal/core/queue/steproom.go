@@ -12,7 +12,7 @@ import (
 // A job whose step has found no room must repeat that step, which may cost money. So it stays paused until the leader's
 // agent reports enough room.
 
-// roomPause is how far the end of such a pause moves at a time. It has an end for the sake of older leaders.
+// roomPause is how far the end of such a pause moves at a time. The journal stores it as a snooze, which has an end.
 const roomPause = time.Hour
 
 // maxRoomScan is how many waiting jobs one offer tries, in search of those whose steps are small enough.

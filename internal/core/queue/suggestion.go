@@ -31,7 +31,7 @@ func (q *Queue) suggestion(forCheck bool) string {
 			also = ", and neither has slow_start"
 		}
 		return fmt.Sprintf("queue %s: fair_share.spare_slots has no effect%s, because the number of slots is unknown. "+
-			"Either an agent runs an older version, or a worker pulls without a session and the header Fairlead-Slots", q.def.Name, also)
+			"A worker pulls without a session and the header Fairlead-Slots", q.def.Name, also)
 	}
 	return cmp.Or(q.suggestSharingByTime(), q.suggestFreeingSlots(forCheck))
 }

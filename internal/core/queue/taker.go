@@ -6,7 +6,7 @@ import "github.com/fairlead/fairlead/internal/core/journal"
 // permissive to the least, and each one allows all jobs that the later ones allow.
 type Accepts uint8
 
-// The zero value is also used for apps without a session and for older agents, which cannot isolate any job.
+// The zero value is also used for apps without a session, which cannot isolate any job.
 const (
 	AcceptsAlone   Accepts = iota // a requesting worker has no job, from any queue
 	AcceptsSuspect                // a requesting worker has capacity for another crash suspect

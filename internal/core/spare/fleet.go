@@ -16,7 +16,7 @@ type Report struct {
 	Unknown bool `json:"unknown,omitempty"`
 	// Standby is true if further workers take an occasional job. Their slots are not counted.
 	Standby bool `json:"standby,omitempty"`
-	// Others describes the jobs of other queues that the same workers run. Agents up to 0.9.0 do not send it.
+	// Others describes the jobs of other queues that the same workers run.
 	Others OtherQueues `json:"others,omitzero"`
 }
 
@@ -27,7 +27,7 @@ type OtherQueues struct {
 	Counted int `json:"counted,omitempty"`
 	// Doubtful are those of Counted that may never come free.
 	Doubtful int `json:"doubtful,omitempty"`
-	// Lasting are those of Counted whose tenants leave the kept slots too. Agents up to 1.0.0 do not send it.
+	// Lasting are those of Counted whose tenants leave the kept slots too.
 	Lasting int `json:"lasting,omitempty"`
 }
 

@@ -26,7 +26,6 @@ type Progress struct {
 	// Refused is true if the latest attempt to publish was rejected, rather than left unanswered.
 	Refused bool `json:"refused,omitempty"`
 	// Claimed is when a leader began to publish the first unhandled tick, in Unix seconds, or 0; see [Progress.Claim].
-	// Agents up to 0.7.0 ignore it.
 	Claimed int64 `json:"claimed,omitempty"`
 }
 

@@ -22,5 +22,5 @@
 //
 //   - A table remembers about the last 30,000 deletions, and can begin to forget some from about 10,000 on. A message
 //     whose tombstone is forgotten can reappear if the server has not compacted its file since.
-//   - Agents before 0.6.0 leave no tombstones, and do not read them.
+//   - A deletion that a version before 0.6.0 has stored has no tombstone.
 package tombstones

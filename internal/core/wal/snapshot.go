@@ -155,7 +155,7 @@ func (l *Log) trackSnapshotProgress() {
 		l.retired = nil
 	}
 	if p.Of > 1 {
-		l.Force() // older agents find the snapshot only through the From of a later record
+		l.Force() // the From of this record points a new leader at the snapshot
 	}
 	l.trim()
 }

@@ -16,7 +16,7 @@ type Job struct {
 	token    journal.Delivery
 	risk     queue.Risk
 	settling bool // its settlement is in flight, and the response will give the outcome
-	local    bool // only this agent still counts its slot; an older leader frees a cancelled job's slot at once
+	local    bool // only this agent still counts its slot, because the leader has freed it
 	adopted  bool // another agent process has delivered it
 	removed  bool // it has left its table
 	revoked  atomic.Bool
@@ -96,7 +96,7 @@ type Attempt struct {
 	Past      journal.Past  `json:"past,omitzero"`
 	TimeLimit time.Duration `json:"time_limit,omitempty"` // 0 means none
 	Elapsed   time.Duration `json:"elapsed,omitempty"`    // since the attempt began; 0 if that is unknown
-	// Line is the job's subject without the queue's prefix. A leader of 1.1.0 sets none of these three, and no leader knows the
+	// Line is the job's subject without the queue's prefix. No leader knows the
 	// kind of a job that an earlier one has started.
 	Line string `json:"line,omitempty"`
 	Lock string `json:"lock,omitempty"`

@@ -31,7 +31,7 @@
 //
 //   - [Bucket.Get] lags a moment behind the writes of other agents. Use [Bucket.Swap] to make decisions.
 //   - A record that is deleted while NATS is full gets its marker and tombstone only once there is room, and only if this
-//     Bucket still runs. Until then, it can stay in the caches of older agents, and of those that do not subscribe to it.
+//     Bucket still runs. Until then, it can stay in the caches of agents that do not subscribe to it.
 //   - A write that got no reply returns [wire.ErrOutcomeUnknown], and may have taken effect. This package does not
 //     retry it.
 package bucket

@@ -154,7 +154,7 @@ func (b *Bucket) queueStaleMarker(e Entry, stored time.Time) {
 // delivered all existing records. It checks every cached record again, because a record arrives before the tombstone
 // that proves its deletion.
 //
-// It also deletes those records in NATS, so that older agents do not see them and erased data is really gone. Several
+// It also deletes those records in NATS, so that erased data is really gone. Several
 // agents can attempt this at once. A failed deletion is retried when the watch is next reopened.
 func (b *Bucket) deleteRevivedLocked() {
 	for key, e := range b.entries { // order does not matter: the records are independent

@@ -25,7 +25,7 @@ import (
 )
 
 var (
-	// ErrNoStream means that a queue has no delay stream, because an older version set up the queue or the stream was
+	// ErrNoStream means that a queue has no delay stream, because the queue was set up before delays existed or the stream was
 	// deleted. It wraps [wire.ErrNobody]. Nothing was stored.
 	ErrNoStream = fmt.Errorf("%w: the queue has no stream for delayed jobs", wire.ErrNobody)
 	// ErrUnsupported means that the delay stream does not support schedules, so JetStream would never release a delayed

@@ -39,7 +39,7 @@ func (d *Delays) Job(name string, s *wire.Stored) (job queue.DelayedJob, ok bool
 		return job, false
 	}
 	job = Describe(subj, s.Header)
-	if job.Published.IsZero() && !subj.Due { // published by an older agent
+	if job.Published.IsZero() && !subj.Due { // an early version has stored it
 		job.Published = s.Time
 	}
 	return job, true

@@ -16,7 +16,7 @@ import (
 
 // When two updates add the same subject to a stream at once, a single NATS server can subscribe to it twice. The stream
 // then handles and answers every message twice, until the server restarts. No update repairs that, because removing the
-// subject removes only one subscription. Wire.FindOrMake avoids such updates, but older agents send them.
+// subject removes only one subscription. Wire.FindOrMake avoids such updates, but early versions have left such streams behind.
 //
 // The queue works all the same. The journal refuses the second copy of a record, and agents give each job a message id.
 // Only a plain NATS publish without an id is stored twice.

@@ -25,8 +25,7 @@ import (
 
 const (
 	// subscriptionKey is the key in a job stream's metadata that holds the sequence at which the queue's event
-	// subscription starts. An older agent removes the subscription's source, which it does not recognize, but keeps
-	// this key.
+	// subscription starts. It outlasts a removal of the subscription's source.
 	subscriptionKey = "fairlead.subscribed"
 	// maxCopySearch limits how many of a queue's newest jobs are read to find the last copied event, which the journal
 	// may not record yet.
@@ -208,7 +207,7 @@ func (s *Streams) subscriptionProblem(ctx context.Context, q *config.Queue, info
 	prefix := fmt.Sprintf("queue %s does not get its events: ", q.Name)
 	source := subscriptionOf(&info.Config)
 	if !s.hasPatterns(source, q) {
-		return prefix + `the queue's stream is not set up for the topics in the "subscribe" setting. Run fairlead setup, and upgrade any agent older than 0.5.0`
+		return prefix + `the queue's stream is not set up for the topics in the "subscribe" setting. Run fairlead setup`
 	}
 	end, err := s.readNextEventSeq(ctx)
 	switch {

@@ -11,7 +11,7 @@ import (
 )
 
 // extras holds the fields of requests to a queue's leader, and of its answers, that do not fit into their fixed binary
-// encoding. These fields are sent in the JSON section of the packet, where older agents ignore them. The common cases,
+// encoding. These fields are sent in the JSON section of the packet. The common cases,
 // a plain ack and a job's first attempt, need no extras.
 type extras struct {
 	Accepts queue.Accepts `json:"x_accepts,omitempty"`
@@ -42,8 +42,7 @@ type settleExtra struct {
 	Room     journal.Room  `json:"room,omitempty"`
 	NoWork   bool          `json:"no_work,omitempty"`
 	Progress []byte        `json:"progress,omitempty"`
-	// NoCost is true for a pause without a reported cost. Cost is then 0 for the sake of older leaders, which charge
-	// every run.
+	// NoCost is true for a pause without a reported cost. Cost is then 0, as 1.3.0 sends it.
 	NoCost bool `json:"no_cost,omitempty"`
 }
 
@@ -57,9 +56,8 @@ type takenExtra struct {
 	Isolation journal.Isolation `json:"isolation,omitempty"`
 }
 
-// compatibleResult maps the result of a job's attempt, such as a snooze, to the closest result that leaders of all
-// versions understand. This is needed because an older leader would confirm a result that it does not know, but would
-// not act on it.
+// compatibleResult maps the result of a job's attempt, such as a snooze, to the result that the binary section holds. The
+// real result then travels in the extras, with the fields that only it has.
 func compatibleResult(r queue.Result) queue.Result {
 	if r == queue.Snooze || r == queue.TimedOut {
 		return queue.Nack

@@ -14,8 +14,7 @@ import (
 
 // A packet that exceeds the server's max_payload, such as a long list for an operator, is sent in fragments. Each
 // fragment consists of fragmentMark, a random id of the packet, the fragment's offset, the packet's size and the data.
-// Requests for jobs, settlements and heartbeats are kept small enough to need no fragments, because older agents reject
-// fragments.
+// Requests for jobs, settlements and heartbeats are kept small enough to need no fragments.
 const (
 	fragmentMark   = "\x00\x01!" // request 0 with invalid JSON, which starts no valid packet
 	fragmentHeader = len(fragmentMark) + 3*binary.MaxVarintLen64

@@ -20,7 +20,7 @@ import (
 //
 // Each request or answer is encoded as the request's id, a JSON section and a binary section. The binary section has
 // one row for each job, because that data would be expensive as JSON. A binary field is either a varint, or a length
-// followed by that many bytes. Add new fields to the JSON section, where older agents ignore them.
+// followed by that many bytes. Add new fields to the JSON section, where the previous release ignores them.
 type packet struct {
 	subject, reply string
 	parts          []func([]byte) []byte // each appends its encoding to a buffer

@@ -163,7 +163,6 @@ func (r *rounds) advice() string {
 	case r.hold.err != nil:
 		return "The agents could not be asked to keep finished jobs: " + r.hold.err.Error()
 	}
-	return "An agent older than 0.6.0 may lead the queue, or the queue is so full that its publishers need the room of finished jobs. " +
-		"Dead letters can also be removed by dead_letters.max_per_key, or through an agent of 0.6.0. " +
-		"Upgrade the agents, raise the queue's limits, or back up at a quieter time"
+	return "The queue may be so full that its publishers need the room of finished jobs. " +
+		"Dead letters can also be removed by dead_letters.max_per_key. Raise the queue's limits, or back up at a quieter time"
 }

@@ -15,7 +15,7 @@ const (
 	pausePrefix  = "pause."
 	weightPrefix = "weight."
 	planPrefix   = "plan."
-	// kindPrefix must not begin with pausePrefix, under which agents up to 0.6.0 expect only queues and tenants.
+	// kindPrefix must not begin with pausePrefix, whose records name queues and tenants.
 	kindPrefix = "kindpause."
 	// schedulePrefix must not begin with "schedule." or "schedules.", which hold the progress of schedules.
 	schedulePrefix = "schedulepause."

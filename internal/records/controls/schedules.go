@@ -8,7 +8,7 @@ import (
 )
 
 // SchedulePause returns the name of the record that pauses a tenant's schedule in a queue. The pause is not part of the
-// stored schedule, because an older agent would drop it when it sets the schedule again.
+// stored schedule, so that it stays when an app sets the schedule again.
 func SchedulePause(queue, key, name string) string {
 	keyToken, _ := names.EncodeKey(key) // the socket refuses keys and names that cannot be encoded
 	nameToken, _ := names.EncodeKey(name)

@@ -40,7 +40,6 @@ func (m *Meter) Measure(ctx context.Context, s *Stream, q *config.Queue, positio
 	before := s.Report(q.Name)
 	report := before
 	report.clearExpiredLoss(time.Now())
-	report.Rewound = false
 	if m.unsaved != nil {
 		report.Skipped = *m.unsaved
 	}

@@ -25,9 +25,6 @@ type Report struct {
 	LostAt time.Time `json:"lost_at,omitzero"`
 	// Skipped describes the events that JetStream skipped the last time the event stream lost its newest messages.
 	Skipped Skipped `json:"skipped,omitzero"`
-	// Rewound is true while the event stream ends before the queue's position. Only leaders before 0.6.0 set it,
-	// because they do not copy skipped events.
-	Rewound bool `json:"rewound,omitempty"`
 }
 
 // Backlog describes the events that are waiting to be copied into a queue. The zero value means that none are waiting.
@@ -87,10 +84,6 @@ func (r Report) Warnings(queue string, now time.Time) (warnings []string) {
 	if at := r.Skipped.NoticedAt; !at.IsZero() && now.Sub(at) <= lossReportPeriod {
 		warnings = append(warnings, fmt.Sprintf("queue %s: the event stream has lost its newest events, as after a power cut, and reuses their "+
 			"sequence numbers. The queue still gets all new events, but some arrive late and out of order", queue))
-	}
-	if r.Rewound {
-		warnings = append(warnings, fmt.Sprintf("queue %s may miss new events, because the event stream has lost its newest messages "+
-			`and reuses their sequence numbers. Remove the queue's "subscribe" setting, then add the setting again`, queue))
 	}
 	return warnings
 }

@@ -26,7 +26,6 @@ func TestAReportWarnsAfterAMinuteOfLagAndForADayAfterALoss(t *testing.T) {
 		{Report{LostAt: at}, day, "0 0 0", "may have lost"},
 		{skipped, day, "0 0 0", "out of order"},
 		{skipped, day + 1, "0 0 0", ""},
-		{Report{Rewound: true}, 0, "0 0 0", "may miss new events"},
 	} {
 		s, warnings := c.report.Status("q", nil, at.Add(c.after)), c.report.Warnings("q", at.Add(c.after))
 		if fmt.Sprint(s.Lag, s.LagSeconds, s.AgedOut) != c.status || len(warnings) != min(len(c.warning), 1) || !strings.Contains(fmt.Sprint(warnings), c.warning) {

@@ -40,8 +40,7 @@
 //	      ^                                                   │
 //	      └──none has for three intervals; named a standby; a definition to replace
 //
-// If a follower misses a change, the checksums differ, and it returns to watching all heartbeats. Agents of older
-// versions always watch all heartbeats, and their own are relayed like any other.
+// If a follower misses a change, the checksums differ, and it returns to watching all heartbeats.
 //
 // # Definitions
 //

@@ -34,8 +34,6 @@
 //   - A paused schedule publishes nothing. The runner marks its ticks as handled, so none is left for after the pause.
 //   - Only the leader keeps state for each schedule, and that state has no payload. A queue that has never had a
 //     schedule in the stream costs one request in each term.
-//   - Older agents can read and write the progress record of the configuration file's schedules, and use the same job
-//     ids.
 //
 // # Non-guarantees
 //
@@ -45,8 +43,6 @@
 //     publish, while another leader takes over.
 //   - A tick that is being published while its schedule is deleted may still be stored. [InFlight] lets the erasure of
 //     a tenant wait for it.
-//   - An older agent that leads publishes only the configuration file's schedules. The others later continue as they do
-//     after an outage.
 //   - The file's schedules wait until the bucket has been read once. If the bucket is deleted while no agent runs,
 //     their missed ticks are not published.
 //   - A limit above 512 can be exceeded when more than 512 schedules of one tenant are being created at the same

@@ -25,8 +25,8 @@ const FileRecordPrefix = "schedule."
 //	{"nightly": {"times": "0 3 * * * Europe/Berlin", "last": "2026-12-17T02:00:00Z"}}
 type fileRecord map[string]fileProgress
 
-// fileProgress is the form in which a configured schedule's [timetable.Progress] is stored. All releases read and write
-// this form, but older agents know only its first two fields.
+// fileProgress is the form in which a configured schedule's [timetable.Progress] is stored. The records of early versions
+// have only its first two fields.
 type fileProgress struct {
 	Times   string    `json:"times"` // a schedule whose times differ starts afresh
 	Through time.Time `json:"last"`

@@ -30,7 +30,7 @@ func Compare(a, b timetable.Ref) int {
 // cursor, or at the beginning if the cursor is zero. The key argument selects one tenant, and nil selects all tenants.
 // Refs needs memory for twice maxRefs entries.
 func (s *Store) Refs(ctx context.Context, key *string, after timetable.Ref, maxRefs int) (refs []timetable.Ref, err error) {
-	// A NATS user from an older release may lack the permission to ask. The queue then has no schedules in the stream.
+	// A NATS user may lack the permission to ask. The queue then has no schedules in the stream.
 	if _, used := s.Summary(); !used {
 		if info, err := s.info(ctx); info == nil {
 			return nil, err

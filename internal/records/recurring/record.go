@@ -102,8 +102,8 @@ func decode(ref timetable.Ref, m *wire.Stored) *Schedule {
 // decodeHint reads from a stored schedule's headers when the schedule is next due, without parsing the body.
 //
 // If the headers are missing or damaged, it reports the schedule as due immediately, so that the runner reads the body.
-// It does the same if the headers say that the schedule is never due, because an older agent writes that for a cron
-// expression that it cannot parse.
+// It does the same if the headers say that the schedule is never due, because early versions have stored that for a cron
+// expression that they could not parse.
 func decodeHint(ref timetable.Ref, m *wire.Stored) Hint {
 	h := Hint{Ref: ref, Failing: m.Header.Get(headerFailing) != ""}
 	h.Through, _ = time.Parse(time.RFC3339Nano, m.Header.Get(headerThrough))

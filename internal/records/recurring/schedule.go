@@ -26,8 +26,8 @@ type Schedule struct {
 	// SkipWhileUnfinished is true if a tick publishes nothing while the previous job has not ended.
 	SkipWhileUnfinished bool               `json:"unfinished,omitempty"`
 	Progress            timetable.Progress `json:"progress"`
-	// SetAt is when the publish request was stored, if the request names a plan. It is zero if an older agent has
-	// written the schedule.
+	// SetAt is when the publish request was stored, if the request names a plan. It is zero if an early version has stored the
+	// schedule.
 	SetAt time.Time `json:"set_at,omitzero"`
 
 	configured bool // it comes from the configuration file
@@ -55,7 +55,7 @@ func (s *Schedule) IsTick(t time.Time) bool { return s.Times.Next(t.Add(-time.Na
 // Skipped returns the latest tick and the id of the unfinished job in its way, if that tick was skipped. Otherwise it
 // returns zero values.
 //
-// A skip needs no record of its own, so this also works under an older leader. A publish moves both Through and Last to
+// A skip needs no record of its own. A publish moves both Through and Last to
 // the tick, and a skip moves only Through. A change of times moves Through too, but to the time of that change.
 func (s *Schedule) Skipped() (tick time.Time, blockedBy string) {
 	p := s.Progress

@@ -24,7 +24,7 @@
 //
 // A retried dead letter is a new job, an heir. Its header Fairlead-Steps names the job whose steps it continues. The
 // retry records the heir before it deletes the dead letter. The heir's agent repeats that record, in case the retry was
-// interrupted or was made by an older agent.
+// interrupted.
 //
 // A ring, a purge or an expiry can remove the dead letter during its retry. So the retry first stores a hold, and then
 // checks that the dead letter still exists. A sweep first finds the dead letter gone, and then looks for a hold. Either
@@ -45,12 +45,11 @@
 //   - A step is never overwritten.
 //   - A read returns all steps that were stored before it, or fails.
 //   - A sweep deletes no step of an unfinished job or, except in a ring, of a dead letter. A damaged message does not stop it.
-//   - A sweep deletes no outcome of a wait within [OutcomeGrace] of its job's end. Agents up to 0.8.0 do not wait.
+//   - A sweep deletes no outcome of a wait within [OutcomeGrace] of its job's end.
 //
 // # Non-guarantees
 //
 //   - After a crash, NATS can bring back the steps of a job whose deletion emptied one of its files. No other job can
 //     read them, and the next sweep deletes them again.
 //   - Two deliveries of one job that run at the same time can together exceed the job's limits.
-//   - A retry can lose its steps if its dead letter goes at the same moment, and an agent up to 0.8.0 retries or sweeps.
 package stepstore

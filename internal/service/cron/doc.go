@@ -16,5 +16,4 @@
 //   - The counts of schedules in a status can be a few seconds old.
 //   - Only the status at a queue's leader says that schedules which were set through the API are overdue.
 //   - A pause or a resume takes effect when the leader's agent sees it, usually within milliseconds.
-//   - An older agent that deletes a paused schedule leaves the pause, which is then listed without a schedule.
 package cron

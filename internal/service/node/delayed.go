@@ -27,7 +27,7 @@ func (n *Node) countDelayed(queue string) []uint64 {
 
 // DelayedCounts returns the number of delayed jobs at each priority level of a queue. It returns fromLeader, the
 // leader's counts, if they have one entry for each level of def. Otherwise it counts the jobs itself, because the
-// leader is an older version, uses another definition, or failed to count.
+// leader uses another definition, or failed to count.
 func (n *Node) DelayedCounts(ctx context.Context, def config.Queue, fromLeader []uint64) ([]uint64, error) {
 	if len(fromLeader) == def.Levels {
 		return fromLeader, nil

@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	// olderLeaderPause is how long a job without room pauses under a leader up to 0.7.0, which does not look for room.
-	olderLeaderPause = 30 * time.Second
+	// roomPause is the first end of a pause for room. The leader moves it for as long as the job waits.
+	roomPause = 30 * time.Second
 	// roomInterval is how often the leader's agent looks for room while jobs wait for it.
 	roomInterval = time.Second
 	// ringInterval is the least time between two looks at the stream that new dead letters cause.
@@ -29,7 +29,7 @@ var errNearlyFull = errors.New("the stream for steps is nearly full (storage.ste
 // pauseFor returns the pause for a job whose step has failed with err, or nil if the job should get the error. Without
 // fair_share.storage, a full stream fails the attempt.
 func (r *run) pauseFor(step api.Step, err error) *delivery.PauseError {
-	pause := &delivery.PauseError{Delay: olderLeaderPause}
+	pause := &delivery.PauseError{Delay: roomPause}
 	switch {
 	case errors.Is(err, errNoRoomToBegin), errors.Is(err, errNearlyFull):
 		pause.Reason = err.Error()
