@@ -28,7 +28,7 @@ type services struct {
 	*events.Emitter
 	*status.Reporter
 	*admin.Service
-	lifecycle
+	wholeAgent
 }
 
 // pullService is the subset of [node.Node] that the sockets call.
@@ -36,13 +36,14 @@ type pullService interface {
 	Definition(queue string) (config.Queue, bool)
 	Capsules() []config.Capsule
 	Pull(ctx context.Context, name string, r capsule.Request) ([]*broker.Message, delivery.Owner, error)
+	NoteDeliveries([]delivery.Delivery)
 }
 
-// lifecycle implements the socket calls that concern the whole agent instead of one service.
-type lifecycle struct{ agent *Agent }
+// wholeAgent implements the socket calls that concern the whole agent instead of one service.
+type wholeAgent struct{ agent *Agent }
 
 func (a *Agent) services() services {
-	return services{a.node, a.publisher, a.scheduler, a.emitter, a.reporter, a.admin, lifecycle{a}}
+	return services{a.node, a.publisher, a.scheduler, a.emitter, a.reporter, a.admin, wholeAgent{a}}
 }
 
 // Queue returns a queue's status for the sockets. Unlike the frequent readings for overviews, it includes the streams.
@@ -50,10 +51,18 @@ func (s services) Queue(ctx context.Context, name string, keys int) (*api.QueueS
 	return s.QueueWithStreams(ctx, name, keys)
 }
 
-func (l lifecycle) Drain(ctx context.Context) error { return l.agent.Drain(ctx) }
+func (l wholeAgent) Drain(ctx context.Context) error { return l.agent.Drain(ctx) }
+
+func (l wholeAgent) MaxStored() int64                    { return l.agent.node.Client.MaxPayload() }
+func (l wholeAgent) SharesSyncs(queue string) bool       { return l.agent.node.Client.SharesSyncs(queue) }
+func (l wholeAgent) PendingSettings(queue string) string { return l.agent.node.Group.Pending(queue) }
+
+func (l wholeAgent) HasAssignedPlan(queue, key string) bool {
+	return l.agent.node.AssignedPlan(queue, key).Plan != ""
+}
 
 // DashboardLink returns a new sign-in link for the dashboard, or an error if the dashboard is disabled.
-func (l lifecycle) DashboardLink() (*api.DashboardLink, error) {
+func (l wholeAgent) DashboardLink() (*api.DashboardLink, error) {
 	if l.agent.servers.dashboard == nil {
 		return nil, &api.Error{Code: api.CodeNotFound, Message: "this agent has no dashboard: set listen.dashboard_http"}
 	}

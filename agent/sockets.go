@@ -39,21 +39,10 @@ func (a *Agent) listen() (err error) {
 		return fmt.Errorf("the app socket cannot be opened: %w", err)
 	}
 	o := socket.Options{
-		Agent: a.services(), Topics: a.emitter, Events: a.emitter, Schedules: a.scheduler, Payloads: a.admin, Tenants: a.admin, DeadLetters: a.admin,
-		Steps: a.steps, Book: a.node.Book, Draining: a.node.DrainBegan(), Face: socket.App, Logger: a.log.Named("socket"),
+		Agent: a.services(), Admin: a.admin, Events: a.emitter, Schedules: a.scheduler, Steps: a.steps,
+		Book: a.node.Book, Draining: a.node.DrainBegan(), Face: socket.App, Logger: a.log.Named("socket"),
+		Allow: socket.AllowList{UIDs: l.AllowUIDs, GIDs: l.AllowGIDs}, Publishers: socket.AllowList{UIDs: l.PublishUIDs, GIDs: l.PublishGIDs},
 	}
-	o.Allow = socket.AllowList{UIDs: l.AllowUIDs, GIDs: l.AllowGIDs}
-	o.Publishers = socket.AllowList{UIDs: l.PublishUIDs, GIDs: l.PublishGIDs}
-	o.KindPauses, o.KindPurger, o.Waker = a.admin, a.admin, a.admin
-	o.Pipelines, o.NoteDeliveries = a.steps, a.node.NoteDeliveries
-	o.EndedContent, o.Reruns = a.admin.EndedContent, a.admin
-	o.Definitions = a.reporter.Definitions
-	o.RunSchedule, o.SchedulePauses = a.scheduler.PublishNow, a.scheduler
-	o.HasAssignedPlan = func(queue, key string) bool { return a.node.AssignedPlan(queue, key).Plan != "" }
-	// The client is still nil here, but is set before the socket serves.
-	o.MaxStored = func() int64 { return a.node.Client.MaxPayload() }
-	o.PendingSettings = func(queue string) string { return a.node.Group.Pending(queue) }
-	o.SharesSyncs = func(queue string) bool { return a.node.Client.SharesSyncs(queue) }
 	if a.o.CreateQueues {
 		o.Create = a.createQueue
 	}

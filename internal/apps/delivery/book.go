@@ -30,8 +30,8 @@ type Leaders interface {
 	Adopt(m *broker.Message, capsule string, inherited bool, done func(api.Status, Owner, time.Duration))
 	// JoinWorker counts the adopted job m among the jobs of a worker process.
 	JoinWorker(m *broker.Message, w *inflight.Worker)
-	// Wake tells the capsules of a queue that they may have a free slot.
-	Wake(queue string)
+	// WakeCapsules tells the capsules of a queue that they may have a free slot.
+	WakeCapsules(queue string)
 	// Progress forwards the progress report of a running job to the leader. There is no reply.
 	Progress(m *broker.Message, progress api.JSON)
 }

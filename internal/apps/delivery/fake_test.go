@@ -82,7 +82,7 @@ func (f *fakeBroker) Adopt(m *broker.Message, _ string, _ bool, done func(api.St
 }
 
 func (*fakeBroker) JoinWorker(*broker.Message, *inflight.Worker) {}
-func (*fakeBroker) Wake(string)                                  {}
+func (*fakeBroker) WakeCapsules(string)                          {}
 
 func (f *fakeBroker) noteLocked(m *broker.Message, words ...string) {
 	f.log = append(f.log, strings.TrimSpace(string(m.AppendReference([]byte(m.Boot)))+" "+strings.Join(words, " ")))

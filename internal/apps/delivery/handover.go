@@ -178,6 +178,6 @@ func (b *Book) freeSlotIfAbandoned(e *entry) {
 	if e.state == live && e.unclaimed && e.detached() && b.processes[e.mark] == nil && !b.closed {
 		m := e.m
 		m.Job.Vacate()
-		b.loops.Go(func() { b.leaders.Wake(m.Queue) })
+		b.loops.Go(func() { b.leaders.WakeCapsules(m.Queue) })
 	}
 }

@@ -63,18 +63,18 @@ func (x *exchange) handlePause() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return x.Agent.Pause(ctx, x.queue.Name, x.key)
+	return x.Admin.Pause(ctx, x.queue.Name, x.key)
 }
 
 // handleResume lifts the pause of a queue or tenant. It does not require fair share, because a tenant may have been
 // paused before fair share was turned off.
 func (x *exchange) handleResume() (any, error) {
-	return x.Agent.Resume(x.r.Context(), x.queue.Name, x.key)
+	return x.Admin.Resume(x.r.Context(), x.queue.Name, x.key)
 }
 
 // handleGetWeight returns the tenant's current weight.
 func (x *exchange) handleGetWeight() (any, error) {
-	return x.Agent.Weight(x.r.Context(), x.queue.Name, *x.key)
+	return x.Admin.Weight(x.r.Context(), x.queue.Name, *x.key)
 }
 
 // handleSetWeight overrides the tenant's weight with the value in the request body.
@@ -96,12 +96,12 @@ func (x *exchange) handleSetWeight() (any, error) {
 	if err := x.requireFairShare(x.queue.FairShare.Enabled, "tenants have no weights"); err != nil {
 		return nil, err
 	}
-	return x.Agent.SetWeight(x.r.Context(), x.queue.Name, *x.key, w)
+	return x.Admin.SetWeight(x.r.Context(), x.queue.Name, *x.key, w)
 }
 
 // handleUnsetWeight removes the override of the tenant's weight.
 func (x *exchange) handleUnsetWeight() (any, error) {
-	return x.Agent.SetWeight(x.r.Context(), x.queue.Name, *x.key, 0)
+	return x.Admin.SetWeight(x.r.Context(), x.queue.Name, *x.key, 0)
 }
 
 // handlePurge removes the waiting jobs of a queue, or of one of its tenants. A kind narrows either.
@@ -120,13 +120,7 @@ func (x *exchange) handlePurge() (any, error) {
 	if err := x.requireFairShare(x.queue.KeysApart(), "a single tenant cannot be purged"); err != nil {
 		return nil, err
 	}
-	switch {
-	case kind == "":
-		return x.Agent.Purge(x.r.Context(), x.queue.Name, x.key, most, until)
-	case x.KindPurger == nil:
-		return nil, errNoKindPurger
-	}
-	return x.KindPurger.PurgeKind(x.r.Context(), x.queue.Name, kind, x.key, most, until)
+	return x.Admin.Purge(x.r.Context(), x.queue.Name, kind, x.key, most, until)
 }
 
 // handleCancel cancels the jobs that the request body selects, including jobs that are running.
@@ -160,7 +154,7 @@ func (x *exchange) handleCancel() (any, error) {
 	if err := checkFilter(&r.ID, r.Key); err != nil {
 		return nil, err
 	}
-	return x.Agent.Cancel(x.r.Context(), x.queue.Name, r)
+	return x.Admin.Cancel(x.r.Context(), x.queue.Name, r)
 }
 
 // handleListDelayed returns the queue's delayed jobs.
@@ -169,13 +163,13 @@ func (x *exchange) handleListDelayed() (any, error) {
 	if x.query.err != nil {
 		return nil, x.query.err
 	}
-	return x.Agent.Delayed(x.r.Context(), x.queue.Name, most)
+	return x.Admin.Delayed(x.r.Context(), x.queue.Name, most)
 }
 
 // handleCancelDelayed removes the delayed job whose handle is in the path.
 func (x *exchange) handleCancelDelayed() (any, error) {
 	// Continue even if the client disconnects, so that the job is not left half cancelled.
-	if err := x.Agent.CancelDelayed(x.workCtx, x.queue.Name, x.names[1]); err != nil {
+	if err := x.Admin.CancelDelayed(x.workCtx, x.queue.Name, x.names[1]); err != nil {
 		return nil, err
 	}
 	x.writeNoContent()

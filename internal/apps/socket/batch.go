@@ -157,7 +157,7 @@ func (b *batch) parse(l *batchLine) broker.Publication {
 func (b *batch) waitForCapacity(ctx context.Context, l *batchLine, p *broker.Publication) (err error) {
 	l.size = min(int64(len(l.text)), maxBatchBytes)
 	if err = b.inFlightBytes.Acquire(ctx, l.size); err == nil {
-		grouped := p.NeedsOneWrite() && b.SharesSyncs != nil && b.SharesSyncs(b.queue.Name)
+		grouped := p.NeedsOneWrite() && b.Agent.SharesSyncs(b.queue.Name)
 		l.ticket, err = b.window.enter(ctx, grouped)
 	}
 	return err

@@ -11,7 +11,7 @@ import (
 
 func TestTheServersLimitIsCheckedBeforeALineIsKept(t *testing.T) {
 	const stored = 1 << 20
-	r := newRig(t, func(o *Options) { o.MaxStored = func() int64 { return stored } })
+	r := newRig(t, func(o *Options) { o.Agent.(*fakeAgent).maxStored = stored })
 	body := `{"data":"` + strings.Repeat("x", 60<<20) + "\"}\n" + `{"data":"next"}`
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)

@@ -30,7 +30,7 @@ func (f *fakeAgent) SetWeight(_ context.Context, queue, key string, w fairshare.
 	return &api.KeyWeight{Queue: queue, Key: key, Weight: 2.5, From: api.WeightOverride}, f.controlErr
 }
 
-func (f *fakeAgent) Purge(_ context.Context, queue string, key *string, most int, until uint64) (*api.Purged, error) {
+func (f *fakeAgent) Purge(_ context.Context, queue, _ string, key *string, most int, until uint64) (*api.Purged, error) {
 	f.note("purge", queue, key, most, until)
 	return &api.Purged{Queue: queue, Key: key, Removed: 3, Until: 17, More: true}, f.controlErr
 }

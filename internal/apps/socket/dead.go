@@ -1,24 +1,11 @@
 package socket
 
 import (
-	"context"
-
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/internal/base/parse"
 	"github.com/fairlead/fairlead/internal/base/selection"
 	"github.com/fairlead/fairlead/internal/nats/wire"
 )
-
-// DeadLetters provides the bulk operations on dead letters that [Agent] lacks. It is safe for concurrent use. Errors
-// that clients can act on have the type *api.Error.
-type DeadLetters interface {
-	// DeadSummary groups the dead letters that q selects. q.Max must be set.
-	DeadSummary(ctx context.Context, queue string, q api.DeadQuery) (*api.DeadSummary, error)
-	// PurgeDeadMatching deletes the dead letters that a query selects.
-	PurgeDeadMatching(ctx context.Context, queue string, q api.DeadQuery) (*api.DeadPurged, error)
-}
-
-var errNoDeadLetters = newError(api.CodeNotFound, "this agent cannot summarise dead letters or purge them by filter")
 
 // handleListDead returns a page of the queue's dead letters that match the request's filters.
 func (x *exchange) handleListDead() (any, error) {
@@ -26,7 +13,7 @@ func (x *exchange) handleListDead() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return x.Agent.Dead(x.r.Context(), x.queue.Name, q)
+	return x.Admin.Dead(x.r.Context(), x.queue.Name, q)
 }
 
 // handleDeadSummary returns a summary of the queue's matching dead letters, in groups.
@@ -35,10 +22,7 @@ func (x *exchange) handleDeadSummary() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if x.DeadLetters == nil {
-		return nil, errNoDeadLetters
-	}
-	return x.DeadLetters.DeadSummary(x.r.Context(), x.queue.Name, q)
+	return x.Admin.DeadSummary(x.r.Context(), x.queue.Name, q)
 }
 
 // handleGetDead returns the dead letter whose sequence number is in the path.
@@ -47,14 +31,14 @@ func (x *exchange) handleGetDead() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return x.Agent.DeadLetter(x.r.Context(), x.queue.Name, seq)
+	return x.Admin.DeadLetter(x.r.Context(), x.queue.Name, seq)
 }
 
 // handleDropDead deletes the dead letter whose sequence number is in the path.
 func (x *exchange) handleDropDead() (any, error) {
 	seq, err := x.parseDeadSeq()
 	if err == nil {
-		err = x.Agent.DropDead(x.r.Context(), x.queue.Name, seq)
+		err = x.Admin.DropDead(x.r.Context(), x.queue.Name, seq)
 	}
 	if err != nil {
 		return nil, err
@@ -86,13 +70,11 @@ func (x *exchange) handlePurgeDead() (any, error) {
 	case x.query.Has("reason") && q.Reason == "":
 		return nil, badRequest("%v", selection.UnknownReason(""))
 	case q == api.DeadQuery{}:
-		return x.Agent.PurgeDead(x.r.Context(), x.queue.Name)
+		return x.Admin.PurgeDead(x.r.Context(), x.queue.Name)
 	case q == api.DeadQuery{Key: q.Key}:
-		return x.Agent.PurgeDeadOf(x.r.Context(), x.queue.Name, *q.Key)
-	case x.DeadLetters == nil:
-		return nil, errNoDeadLetters
+		return x.Admin.PurgeDeadOf(x.r.Context(), x.queue.Name, *q.Key)
 	default:
-		return x.DeadLetters.PurgeDeadMatching(x.r.Context(), x.queue.Name, q)
+		return x.Admin.PurgeDeadMatching(x.r.Context(), x.queue.Name, q)
 	}
 }
 
@@ -126,7 +108,7 @@ func (x *exchange) handleRetryDead() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	v, err := x.Agent.RetryDead(x.r.Context(), x.queue.Name, r, level)
+	v, err := x.Admin.RetryDead(x.r.Context(), x.queue.Name, r, level)
 	if err != nil {
 		return nil, err
 	}

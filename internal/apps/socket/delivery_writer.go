@@ -56,9 +56,7 @@ func (a *deliveryWriter) write(chunk []byte, end int) {
 	written := a.closeOnLeaseExpiry(a.fenced)
 	err := a.r.Context().Err()
 	if err == nil {
-		if a.NoteDeliveries != nil { // as late as possible, because a kill after this costs the jobs an attempt
-			a.NoteDeliveries(a.ds[a.noted:end])
-		}
+		a.Agent.NoteDeliveries(a.ds[a.noted:end]) // as late as possible, because a kill after this costs the jobs an attempt
 		a.noted = end
 		_, err = a.w.Write(chunk)
 	}

@@ -1,24 +1,13 @@
 package socket
 
 import (
-	"context"
 	"net/http"
 	"slices"
 	"strings"
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/config"
-	"github.com/fairlead/fairlead/internal/broker"
 )
-
-// Events stores events, which are messages that are copied to every subscribed queue. It is safe for concurrent use.
-// Errors that clients can act on have the type *api.Error.
-type Events interface {
-	// Subscribers returns the queues of this agent that subscribe to a topic.
-	Subscribers(topic string) []config.Queue
-	// Emit stores one event, whose topic is p.Kind, and blocks until JetStream has confirmed it.
-	Emit(ctx context.Context, p broker.Publication, subscribers []config.Queue) (broker.Receipt, error)
-}
 
 // eventHeaders lists the Fairlead-* headers that an event may have, in addition to application headers. Each subscribed
 // queue decides the other options.

@@ -153,12 +153,12 @@ func (x *exchange) writeError(err error) {
 // notePendingSettings extends a refusal that a setting may have caused, if the queue has settings that are not in force
 // yet. Otherwise the error could advise a setting that the operator has just added.
 func (x *exchange) notePendingSettings(e *api.Error) {
-	if x.queue == nil || x.PendingSettings == nil {
+	if x.queue == nil {
 		return
 	}
 	switch e.Code.HTTPStatus() {
 	case http.StatusBadRequest, http.StatusForbidden, http.StatusConflict, http.StatusRequestEntityTooLarge:
-		if note := x.PendingSettings(x.queue.Name); note != "" {
+		if note := x.Agent.PendingSettings(x.queue.Name); note != "" {
 			e.Message += ". " + safetext.Escape(note)
 		}
 	}

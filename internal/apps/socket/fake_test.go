@@ -32,6 +32,9 @@ import (
 
 // fakeAgent is everything behind a server but the book, which is real.
 type fakeAgent struct {
+	Administration // nil: the calls that no test makes
+
+	maxStored  int64
 	mu         sync.Mutex
 	queues     map[string]config.Queue
 	capsules   []config.Capsule
@@ -51,6 +54,24 @@ type fakeAgent struct {
 	controlErr error
 	cancel     func(queue, handle string) error // nil: every handle is known
 }
+
+func (f *fakeAgent) MaxStored() int64                 { return f.maxStored }
+func (*fakeAgent) Definitions() []config.Queue        { return nil }
+func (*fakeAgent) PendingSettings(string) string      { return "" }
+func (*fakeAgent) HasAssignedPlan(_, _ string) bool   { return false }
+func (*fakeAgent) SharesSyncs(string) bool            { return false }
+func (*fakeAgent) NoteDeliveries([]delivery.Delivery) {}
+
+func (*fakeAgent) EndedContent(context.Context, *config.Queue, *api.Job) (*api.Content, string, error) {
+	return nil, "", nil
+}
+
+// noSteps is the service for steps in queues that have none.
+type noSteps struct{ unusedSteps }
+
+type unusedSteps = Steps
+
+func (noSteps) StepsOf(context.Context, *api.Job) ([]api.Step, error) { return nil, nil }
 
 type fakeReturn struct {
 	seq uint64
@@ -188,7 +209,7 @@ func (f *fakeAgent) Adopt(_ *broker.Message, _ string, _ bool, done func(api.Sta
 }
 
 func (*fakeAgent) JoinWorker(*broker.Message, *inflight.Worker)        {}
-func (*fakeAgent) Wake(string)                                         {}
+func (*fakeAgent) WakeCapsules(string)                                 {}
 func (*fakeAgent) Name() string                                        { return "" }
 func (*fakeAgent) Failed(*broker.Message, queue.Result, time.Duration) {}
 
@@ -318,7 +339,7 @@ func newRig(t testing.TB, change ...func(*Options)) *rig {
 	r := &rig{fakeAgent: f, t: t, path: filepath.Join(dir, "run", "s"), draining: make(chan struct{})}
 	r.book = delivery.New(f)
 	bounds := defaultLimits
-	o := Options{Face: App, Agent: f, Book: r.book, Draining: r.draining, Logger: hclog.NewNullLogger(), limits: &bounds}
+	o := Options{Face: App, Agent: f, Admin: f, Steps: noSteps{}, Book: r.book, Draining: r.draining, Logger: hclog.NewNullLogger(), limits: &bounds}
 	for _, c := range change {
 		c(&o)
 	}

@@ -10,7 +10,10 @@ import (
 )
 
 // eventsAsJobs stores each event among the jobs of an agent.
-type eventsAsJobs struct{ Agent }
+type eventsAsJobs struct {
+	Agent
+	Events
+}
 
 func (eventsAsJobs) Subscribers(string) []config.Queue { return nil }
 
@@ -19,7 +22,7 @@ func (e eventsAsJobs) Emit(ctx context.Context, p broker.Publication, _ []config
 }
 
 func TestOnlyARunningDeliveryMarksAPublish(t *testing.T) {
-	r := newRig(t, func(o *Options) { o.Events = eventsAsJobs{o.Agent} })
+	r := newRig(t, func(o *Options) { o.Events = eventsAsJobs{Agent: o.Agent} })
 	r.add(message(1), message(2))
 	pulled := lines(t, r.call("POST", pullPath+"?max=2", ""))
 	running, ended := pulled[0].Token, pulled[1].Token

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
-	"github.com/fairlead/fairlead/config"
 	"github.com/fairlead/fairlead/internal/base/parse"
 	"github.com/fairlead/fairlead/internal/nats/headers"
 )
@@ -16,19 +15,6 @@ import (
 // maxQueryID limits the length of a job id in a query, in bytes. It exceeds maxID, because a job that is published
 // directly to NATS can have a longer id.
 const maxQueryID = 4096
-
-// JobFinder is the part of an [Agent] that looks up jobs. If ctx ends while a method waits for a job to finish, the
-// method returns the last state that it saw.
-type JobFinder interface {
-	// Job returns the job with sequence number seq. If the job is unfinished, Job first waits for it to end, for at
-	// most the duration wait.
-	Job(ctx context.Context, queue string, seq uint64, wait time.Duration) (*api.Job, error)
-	// FollowJob is an asynchronous form of Job for the job that w identifies. It calls done once with the result, on a
-	// goroutine that done may block.
-	FollowJob(ctx context.Context, def *config.Queue, w *api.JobWait, wait time.Duration, done func(*api.Job, error))
-	// Jobs returns a page of the jobs that match q. It validates the query's cursor.
-	Jobs(ctx context.Context, queue string, q api.JobQuery) (*api.JobList, error)
-}
 
 // handleGetJob returns the job whose sequence number is in the path. It can wait for the job to end, and include the
 // payload.
@@ -58,9 +44,9 @@ func (x *exchange) awaitJob(ctx context.Context, seq uint64, wait time.Duration,
 		defer release()
 	}
 	if !overflow || wait == 0 {
-		return x.Agent.Job(ctx, x.queue.Name, seq, wait)
+		return x.Admin.Job(ctx, x.queue.Name, seq, wait)
 	}
-	job, err := x.Agent.Job(ctx, x.queue.Name, seq, 0)
+	job, err := x.Admin.Job(ctx, x.queue.Name, seq, 0)
 	if err == nil && isUnfinished(*job) {
 		return nil, errTooManyReaders
 	}
@@ -102,7 +88,7 @@ func (x *exchange) writeJobList(ctx context.Context, q api.JobQuery, overflow bo
 	if cutShort {
 		q.Wait = 0
 	}
-	list, err := x.Agent.Jobs(ctx, x.queue.Name, q)
+	list, err := x.Admin.Jobs(ctx, x.queue.Name, q)
 	if err != nil {
 		return err
 	}
@@ -206,7 +192,7 @@ func (x *exchange) handleCancelJob() (any, error) {
 	if err := checkFilter(&r.ID, r.Key); err != nil {
 		return nil, err
 	}
-	return x.Agent.Cancel(x.r.Context(), x.queue.Name, r)
+	return x.Admin.Cancel(x.r.Context(), x.queue.Name, r)
 }
 
 // stringOrNumber is a job id or tenant key in a JSON body. As in a batch line, a JSON number is accepted and converted

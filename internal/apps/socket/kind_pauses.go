@@ -1,17 +1,8 @@
 package socket
 
 import (
-	"context"
-
-	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/internal/nats/headers"
 )
-
-// KindPauses pauses and resumes the delivery of one kind of job, on all agents. It is safe for concurrent use.
-type KindPauses interface {
-	PauseKind(ctx context.Context, queue, kind string) (*api.Paused, error)
-	ResumeKind(ctx context.Context, queue, kind string) (*api.Paused, error)
-}
 
 // handlePauseKind stops the delivery of the kind of job that the path names.
 func (x *exchange) handlePauseKind() (any, error) {
@@ -23,7 +14,7 @@ func (x *exchange) handlePauseKind() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return x.KindPauses.PauseKind(ctx, x.queue.Name, kind)
+	return x.Admin.PauseKind(ctx, x.queue.Name, kind)
 }
 
 // handleResumeKind lifts the pause of the kind of job that the path names.
@@ -32,15 +23,13 @@ func (x *exchange) handleResumeKind() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return x.KindPauses.ResumeKind(x.r.Context(), x.queue.Name, kind)
+	return x.Admin.ResumeKind(x.r.Context(), x.queue.Name, kind)
 }
 
 // pausableKind returns the kind in the path. It refuses a kind that no job can have.
 func (x *exchange) pausableKind() (string, error) {
 	kind, err := headers.ParseKind(x.names[1])
 	switch {
-	case x.KindPauses == nil:
-		return "", newError(api.CodeNotFound, "this agent cannot pause a kind of job")
 	case err != nil:
 		return "", badRequest("%v", err)
 	case kind != x.names[1]:

@@ -6,8 +6,6 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/fairlead/fairlead/agent/api"
-	"github.com/fairlead/fairlead/config"
 	"github.com/fairlead/fairlead/internal/apps/delivery"
 )
 
@@ -20,47 +18,15 @@ const (
 	Admin             // the admin socket, for operators
 )
 
-// Options configure a Server. They must not be changed after New.
+// Options configure a Server. All but Create and the lists are required. They must not be changed after New.
 type Options struct {
-	Face     Face
-	Agent    Agent
-	Topics   Topics
-	Payloads Payloads
-	Tenants  Tenants
-	Book     *delivery.Book
-	// EndedContent returns the payload that the history keeps of an ended job, or nil and the reason. It may be nil.
-	EndedContent func(ctx context.Context, def *config.Queue, job *api.Job) (c *api.Content, why string, err error)
-	Reruns       Reruns
-	// NoteDeliveries is called before any byte of these jobs is written to an app. It may be nil.
-	NoteDeliveries func([]delivery.Delivery)
-	// Schedules performs the API calls that manage schedules.
+	Face      Face
+	Agent     Agent
+	Admin     Administration
 	Schedules Schedules
-	// RunSchedule publishes one job of a tenant's schedule now. If it is nil, that call is refused.
-	RunSchedule func(ctx context.Context, def *config.Queue, key, name string) (*api.Published, error)
-	// SchedulePauses pauses and resumes schedules. If it is nil, those calls are refused.
-	SchedulePauses schedulePauses
-	// Events stores emitted events for the subscribed queues.
-	Events Events
-	// DeadLetters summarises dead letters and purges them by filter. If it is nil, those calls are refused.
-	DeadLetters DeadLetters
-	// KindPauses pauses and resumes kinds of jobs. If it is nil, those calls are refused.
-	KindPauses KindPauses
-	// KindPurger purges jobs by kind. If it is nil, requests to purge or cancel by kind are refused.
-	KindPurger KindPurger
-	// Waker ends backoffs and snoozes. If it is nil, that call is refused.
-	Waker Waker
-	// Steps stores the steps of running jobs. If it is nil, those calls are refused.
-	Steps Steps
-	// Pipelines charges steps, and passes signals to jobs. If it is nil, those calls are refused.
-	Pipelines Pipelines
-	// Definitions returns the definitions of all of the agent's queues. HasAssignedPlan reports whether an operator has
-	// assigned a plan to a tenant in a queue. Neither may block. If either is nil, the calls that change a plan in all
-	// queues are refused.
-	Definitions     func() []config.Queue
-	HasAssignedPlan func(queue, key string) bool
-	// PendingSettings returns a sentence about the settings of a queue in this agent's file that are not in force yet, or
-	// "". It may be nil.
-	PendingSettings func(queue string) string
+	Events    Events
+	Steps     Steps
+	Book      *delivery.Book
 	// Draining is closed when the agent begins to drain.
 	Draining <-chan struct{}
 	// Allow lists the users and groups that may connect.
@@ -70,12 +36,7 @@ type Options struct {
 	// Create creates a queue and a capsule with the given name, unless they exist. The server calls it before a
 	// publish, a pull or a request to set a schedule uses the name. It may be nil.
 	Create func(ctx context.Context, name string) error
-	// MaxStored returns the size of the largest message that NATS accepts, or 0 while that is unknown. It may be nil.
-	MaxStored func() int64
-	// SharesSyncs reports whether publishes to a queue are currently grouped to share disk syncs; see
-	// [broker.Client.SharesSyncs]. It may be nil.
-	SharesSyncs func(queue string) bool
-	Logger      hclog.Logger
+	Logger hclog.Logger
 
 	limits *limits // nil means defaultLimits
 }

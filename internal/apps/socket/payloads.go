@@ -1,22 +1,12 @@
 package socket
 
 import (
-	"context"
-
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/internal/apps/taskoutput"
 )
 
 // maxPayloadLookups limits how often a job is looked up when its state keeps changing before its payload can be read.
 const maxPayloadLookups = 4
-
-// Payloads reads the payloads and headers of jobs. It is safe for concurrent use. Errors that clients can act on have
-// the type *api.Error.
-type Payloads interface {
-	// Content returns the payload and headers of a job that was just looked up. It returns nil if they are not kept, or
-	// if they are no longer stored where the job's state implies.
-	Content(ctx context.Context, job *api.Job) (*api.Content, error)
-}
 
 // withoutArguments returns a job as a lookup without the payload shows it. It copies the job, which waits may share.
 func withoutArguments(job *api.Job) *api.Job {
@@ -38,7 +28,7 @@ func (x *exchange) jobWithPayload(job *api.Job) (*api.Job, error) {
 		if err != nil || current || try == maxPayloadLookups {
 			return &jobs[0], err
 		}
-		if job, err = x.Agent.Job(ctx, x.queue.Name, job.Seq, 0); err != nil {
+		if job, err = x.Admin.Job(ctx, x.queue.Name, job.Seq, 0); err != nil {
 			return nil, err
 		}
 	}
@@ -60,7 +50,7 @@ func (x *exchange) pageWithPayloads(q api.JobQuery, list *api.JobList) (*api.Job
 		case current || try >= maxPayloadLookups:
 			return list, nil
 		}
-		if list, err = x.Agent.Jobs(x.r.Context(), x.queue.Name, q); err != nil {
+		if list, err = x.Admin.Jobs(x.r.Context(), x.queue.Name, q); err != nil {
 			return nil, err
 		}
 	}
@@ -83,7 +73,7 @@ func (x *exchange) addPayloads(jobs []api.Job, isLookup bool) (fit int, current 
 	current = true
 	for size := 0; fit < len(jobs) && size < pageCost; fit++ {
 		job := &jobs[fit]
-		c, err := x.Payloads.Content(x.r.Context(), job)
+		c, err := x.Admin.Content(x.r.Context(), job)
 		if err != nil {
 			return 0, false, err
 		}
@@ -98,7 +88,7 @@ func (x *exchange) addPayloads(jobs []api.Job, isLookup bool) (fit int, current 
 			continue
 		}
 		job.SetContent(c)
-		if isLookup && x.Steps != nil {
+		if isLookup {
 			if job.Steps, err = x.Steps.StepsOf(x.r.Context(), job); err != nil {
 				return 0, false, err
 			}
@@ -117,10 +107,7 @@ func (x *exchange) addKeptPayload(job *api.Job) error {
 		job.PayloadNote = "the job moved on while its payload was being read: look it up again"
 		return nil
 	}
-	if x.EndedContent == nil {
-		return nil
-	}
-	c, why, err := x.EndedContent(x.r.Context(), x.queue, job)
+	c, why, err := x.Admin.EndedContent(x.r.Context(), x.queue, job)
 	if job.PayloadNote = why; c != nil {
 		job.SetContent(c)
 	}

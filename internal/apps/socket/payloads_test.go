@@ -52,7 +52,7 @@ func (s *fakeJobStore) Content(_ context.Context, job *api.Job) (*api.Content, e
 func (s *fakeJobStore) rig(t *testing.T) *rig {
 	return newRig(t, func(o *Options) {
 		s.fakeAgent = o.Agent.(*fakeAgent)
-		o.Agent, o.Payloads = s, s
+		o.Agent, o.Admin = s, s
 	})
 }
 

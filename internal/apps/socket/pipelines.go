@@ -4,34 +4,16 @@ import (
 	"cmp"
 	"context"
 	"net/http"
-	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
-	"github.com/fairlead/fairlead/config"
 	"github.com/fairlead/fairlead/internal/base/parse"
 	"github.com/fairlead/fairlead/internal/broker"
 )
 
-// Pipelines extends [Steps] with costs and signals. It is safe for concurrent use.
-type Pipelines interface {
-	// ChargeStep charges the declared cost of a step, and reports whether the step may run. The status is [api.StatusOK]
-	// unless the delivery is over.
-	ChargeStep(ctx context.Context, m *broker.Message, name string, cost int64) (bool, api.Status, error)
-	// WaitFor returns the outcome of a running job's wait for a signal, or says until when the job should pause.
-	WaitFor(ctx context.Context, m *broker.Message, name string, timeout time.Duration) (*api.SignalWait, error)
-	// Signal sends a signal to one unfinished job.
-	Signal(ctx context.Context, def *config.Queue, to *api.JobWait, name string, value []byte) (*api.Signalled, error)
-}
-
-var errNoPipelines = &api.Error{Code: api.CodeNotFound, Message: "this agent cannot charge steps or pass on signals"}
-
-// requireParameter returns an error unless the agent has Pipelines, and the named parameter is present and valid. Read
+// requireParameter returns an error unless the named parameter is present and valid. Read
 // the parameter first.
 func (x *exchange) requireParameter(name, example string) error {
-	switch {
-	case x.Pipelines == nil:
-		return errNoPipelines
-	case x.query.Get(name) == "":
+	if x.query.Get(name) == "" {
 		return badRequest("the parameter %s is missing or empty: give a value such as %s", name, example)
 	}
 	return x.query.err
@@ -61,7 +43,7 @@ func (x *exchange) handleChargeStep(m *broker.Message) (any, error) {
 	if err := cmp.Or(err, checkStepName("step", x.names[1]), x.checkSteps(m)); err != nil {
 		return nil, err
 	}
-	charged, status, err := x.Pipelines.ChargeStep(x.r.Context(), m, x.names[1], cost)
+	charged, status, err := x.Steps.ChargeStep(x.r.Context(), m, x.names[1], cost)
 	if err == nil && status != api.StatusOK {
 		return nil, statusError(status)
 	}
@@ -74,7 +56,7 @@ func (x *exchange) handleWaitForSignal(m *broker.Message) (any, error) {
 	if err := cmp.Or(x.requireParameter("timeout", "3d"), checkStepName("signal", x.names[1]), x.checkSteps(m)); err != nil {
 		return nil, err
 	}
-	return x.Pipelines.WaitFor(x.r.Context(), m, x.names[1], timeout)
+	return x.Steps.WaitFor(x.r.Context(), m, x.names[1], timeout)
 }
 
 // handleSignal sends the request's body to one unfinished job.
@@ -89,13 +71,11 @@ func (x *exchange) handleSignal() (any, error) {
 		return nil, err
 	case string(value) == "null":
 		return nil, badRequest("a signal cannot be null, because that stands for a timeout: send another value, or an empty body for true")
-	case x.Pipelines == nil:
-		return nil, errNoPipelines
 	case x.queue.Steps == nil:
 		return nil, needsSteps(x.queue.Name)
 	}
 	// The call goes on if the client disconnects, so that a stored signal also wakes its job.
-	sent, err := x.Pipelines.Signal(x.workCtx, x.queue, to, x.names[1], value)
+	sent, err := x.Steps.Signal(x.workCtx, x.queue, to, x.names[1], value)
 	if err != nil || sent.Duplicate {
 		return sent, err
 	}

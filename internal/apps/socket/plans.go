@@ -28,10 +28,7 @@ type planChange struct {
 // handleSetPlanInAllQueues assigns a plan to the tenant in every queue that defines the plan. It removes the tenant's
 // assignment from the other queues, so that a customer who changes plans does not keep the old plan there.
 func (x *exchange) handleSetPlanInAllQueues() (any, error) {
-	queues, err := x.sortedQueues()
-	if err != nil {
-		return nil, err
-	}
+	queues := x.sortedQueues()
 	plans := map[string]config.Plan{}
 	for _, q := range queues {
 		maps.Copy(plans, q.Plans)
@@ -46,7 +43,7 @@ func (x *exchange) handleSetPlanInAllQueues() (any, error) {
 		if _, defined := q.Plans[plan]; defined {
 			changes = append(changes, planChange{queue: q.Name, plan: plan})
 			result.Queues = append(result.Queues, q.Name)
-		} else if x.HasAssignedPlan(q.Name, *x.key) {
+		} else if x.Agent.HasAssignedPlan(q.Name, *x.key) {
 			changes = append(changes, planChange{queue: q.Name})
 			result.RemovedFrom = append(result.RemovedFrom, q.Name)
 		}
@@ -57,14 +54,11 @@ func (x *exchange) handleSetPlanInAllQueues() (any, error) {
 // handleUnsetPlanInAllQueues removes the tenant's assignment from every queue. It also writes to the queues with plans
 // in which it sees no assignment, because this agent may not yet have heard of one that another agent has made.
 func (x *exchange) handleUnsetPlanInAllQueues() (any, error) {
-	queues, err := x.sortedQueues()
-	if err != nil {
-		return nil, err
-	}
+	queues := x.sortedQueues()
 	result := &api.KeyPlans{Key: *x.key, Queues: []string{}}
 	var changes []planChange
 	for _, q := range queues {
-		if x.HasAssignedPlan(q.Name, *x.key) {
+		if x.Agent.HasAssignedPlan(q.Name, *x.key) {
 			changes = append(changes, planChange{queue: q.Name})
 			result.Queues = append(result.Queues, q.Name)
 		} else if len(q.Plans) > 0 {
@@ -75,11 +69,8 @@ func (x *exchange) handleUnsetPlanInAllQueues() (any, error) {
 }
 
 // sortedQueues returns the definitions of the agent's queues, sorted by name.
-func (x *exchange) sortedQueues() ([]config.Queue, error) {
-	if x.Definitions == nil || x.HasAssignedPlan == nil {
-		return nil, newError(api.CodeNotFound, "this agent cannot change a plan in all queues: change it in each queue")
-	}
-	return slices.SortedFunc(slices.Values(x.Definitions()), func(a, b config.Queue) int { return strings.Compare(a.Name, b.Name) }), nil
+func (x *exchange) sortedQueues() []config.Queue {
+	return slices.SortedFunc(slices.Values(x.Agent.Definitions()), func(a, b config.Queue) int { return strings.Compare(a.Name, b.Name) })
 }
 
 // changePlans tries every change, even if some fail or the client disconnects. Its error has the code of the first
@@ -90,7 +81,7 @@ func (x *exchange) changePlans(changes []planChange) error {
 	for i := range changes {
 		c := &changes[i]
 		group.Go(func() error {
-			_, c.err = x.Tenants.SetPlan(controls.WithAuthor(x.workCtx, x.change.Author), c.queue, *x.key, c.plan)
+			_, c.err = x.Admin.SetPlan(controls.WithAuthor(x.workCtx, x.change.Author), c.queue, *x.key, c.plan)
 			return c.err
 		})
 	}

@@ -13,7 +13,7 @@ import (
 
 // fakePlans stores one tenant's assignments, and fails in one queue.
 type fakePlans struct {
-	Tenants
+	*fakeAgent
 	mu       sync.Mutex
 	assigned map[string]string // by queue
 	failing  string
@@ -29,6 +29,14 @@ func (f *fakePlans) SetPlan(_ context.Context, queue, _, plan string) (*api.KeyP
 	return &api.KeyPlan{}, nil
 }
 
+func (*fakePlans) Definitions() []config.Queue {
+	plans := map[string]config.Plan{"free": {}}
+	return []config.Queue{{Name: "c", Plans: plans}, {Name: "b", Plans: plans}, {Name: "a", Plans: plans}}
+}
+
+// HasAssignedPlan has not yet heard of queue c.
+func (*fakePlans) HasAssignedPlan(queue, _ string) bool { return queue != "c" }
+
 // reset names the queue that fails from now on, and returns the assignments.
 func (f *fakePlans) reset(failing string) map[string]string {
 	f.mu.Lock()
@@ -40,12 +48,8 @@ func (f *fakePlans) reset(failing string) map[string]string {
 func TestAPlanChangeThatFailsInOneQueueCanBeRepeated(t *testing.T) {
 	f := &fakePlans{assigned: map[string]string{}}
 	r := newRig(t, func(o *Options) {
-		plans := map[string]config.Plan{"free": {}}
-		o.Face, o.Tenants = Admin, f
-		o.Definitions = func() []config.Queue {
-			return []config.Queue{{Name: "c", Plans: plans}, {Name: "b", Plans: plans}, {Name: "a", Plans: plans}}
-		}
-		o.HasAssignedPlan = func(queue, _ string) bool { return queue != "c" } // the agent has not yet heard of c
+		f.fakeAgent = o.Agent.(*fakeAgent)
+		o.Face, o.Agent, o.Admin = Admin, f, f
 	})
 	for _, c := range []struct {
 		method, body, failing string

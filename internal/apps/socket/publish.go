@@ -15,10 +15,10 @@ func (x *exchange) payloadLimit() int64 {
 	if most := x.queue.Limits.MaxPayload; most > 0 {
 		limit = min(limit, most)
 	}
-	if x.MaxStored == nil || x.queue.Compress != nil || x.compress {
+	if x.queue.Compress != nil || x.compress {
 		return limit
 	}
-	if most := x.MaxStored(); most > 0 {
+	if most := x.Agent.MaxStored(); most > 0 {
 		limit = min(limit, most)
 	}
 	return limit

@@ -8,16 +8,6 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
-// Reruns publishes copies of done jobs. It is safe for concurrent use. Errors that clients can act on have the type *api.Error.
-type Reruns interface {
-	// Rerun publishes one copy of a done job.
-	Rerun(ctx context.Context, queue string, r api.RerunRequest) (*api.Rerun, error)
-	// PlanRerun says which of the done jobs that q selects should run again. resume is the token of an interrupted run, or "".
-	PlanRerun(ctx context.Context, queue string, q api.JobQuery, resume string) (*api.RerunPlan, error)
-	// RerunBatch publishes a copy of each job, in order.
-	RerunBatch(ctx context.Context, queue string, batch api.RerunBatch) (*api.Reruns, error)
-}
-
 var rerunTokenPattern = regexp.MustCompile(`^[A-Za-z0-9_-]+$`)
 
 func checkRerunToken(field, token string) error {
@@ -47,7 +37,7 @@ func (x *exchange) handlePlanRerun() (any, error) {
 	}
 	q.Contains = string(body.Contains)
 	return x.runJobQuery(true, func(ctx context.Context, _ bool) (any, error) {
-		return x.Reruns.PlanRerun(ctx, x.queue.Name, q, body.Resume)
+		return x.Admin.PlanRerun(ctx, x.queue.Name, q, body.Resume)
 	})
 }
 
@@ -64,7 +54,7 @@ func (x *exchange) handleRerunBatch() (any, error) {
 	if err := checkRerunToken("token", batch.Token); err != nil {
 		return nil, err
 	}
-	return x.Reruns.RerunBatch(x.r.Context(), x.queue.Name, batch)
+	return x.Admin.RerunBatch(x.r.Context(), x.queue.Name, batch)
 }
 
 // handleRerun publishes one copy of the done job that the body selects.
@@ -85,7 +75,7 @@ func (x *exchange) handleRerun() (any, error) {
 			return nil, err
 		}
 	}
-	done, err := x.Reruns.Rerun(x.r.Context(), x.queue.Name, r)
+	done, err := x.Admin.Rerun(x.r.Context(), x.queue.Name, r)
 	if err != nil {
 		return nil, err
 	}

@@ -1,7 +1,6 @@
 package socket
 
 import (
-	"context"
 	"maps"
 	"net/http"
 	"strconv"
@@ -17,19 +16,6 @@ import (
 	"github.com/fairlead/fairlead/internal/nats/headers"
 	"github.com/fairlead/fairlead/internal/records/recurring"
 )
-
-// Schedules manages the schedules of queues. It is safe for concurrent use. Errors that clients can act on have the
-// type *api.Error.
-type Schedules interface {
-	// SetSchedule creates or replaces a schedule.
-	SetSchedule(ctx context.Context, def *config.Queue, s recurring.Schedule) (*api.Schedule, error)
-	// Schedule returns one schedule, including its payload.
-	Schedule(ctx context.Context, def *config.Queue, ref timetable.Ref) (*api.Schedule, error)
-	// DeleteSchedule removes the schedule that ref identifies.
-	DeleteSchedule(ctx context.Context, def *config.Queue, ref timetable.Ref) error
-	// ListSchedules returns a page of the queue's schedules, without their payloads.
-	ListSchedules(ctx context.Context, def *config.Queue, q api.ScheduleQuery) (*api.ScheduleList, error)
-}
 
 const (
 	minInterval = time.Second
@@ -264,14 +250,11 @@ func (x *exchange) handleDeleteSchedule() (any, error) {
 }
 
 func (x *exchange) handleRunSchedule() (any, error) {
-	if x.RunSchedule == nil {
-		return nil, newError(api.CodeNotFound, "this agent cannot run a schedule on demand")
-	}
 	ref, err := x.scheduleRef()
 	if err != nil {
 		return nil, err
 	}
-	published, err := x.RunSchedule(x.workCtx, x.queue, ref.Key, ref.Name)
+	published, err := x.Schedules.PublishNow(x.workCtx, x.queue, ref.Key, ref.Name)
 	if err != nil {
 		return nil, err
 	}

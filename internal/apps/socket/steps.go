@@ -2,7 +2,6 @@ package socket
 
 import (
 	"bytes"
-	"context"
 	"encoding/json"
 	"errors"
 	"net/http"
@@ -18,29 +17,10 @@ import (
 // parseable.
 const maxStepDepth = 1000
 
-// Steps stores the steps of running jobs, and says when those jobs should give way. It is safe for concurrent use.
-// Errors that clients can act on have the type *api.Error.
-type Steps interface {
-	// StatusAtLeader asks the queue's leader whether the delivery m is running. It returns [api.StatusOK] if so.
-	StatusAtLeader(ctx context.Context, m *broker.Message) (api.Status, error)
-	// Steps returns the stored steps of a running job, the oldest first. They may include the outcomes of its waits.
-	Steps(ctx context.Context, m *broker.Message) ([]api.Step, error)
-	// PutStep stores a step of a running job, unless the job has one of that name. It returns the stored value. The
-	// stored step's cost, if it has one, replaces the declared one.
-	PutStep(ctx context.Context, m *broker.Message, step api.Step) (stored []byte, created bool, err error)
-	// GiveWay reports whether a running job should give up its slot. It returns false if the leader does not answer.
-	GiveWay(ctx context.Context, m *broker.Message) bool
-	// StepsOf returns the steps of a job that was just looked up, with their values.
-	StepsOf(ctx context.Context, job *api.Job) ([]api.Step, error)
-}
-
 // stepHandler returns the handler for a route about the running job whose token is in the path. It checks that the
 // client may read that job, and that the delivery is not over.
 func stepHandler(serve func(*exchange, *broker.Message) (any, error)) func(*exchange) (any, error) {
 	return func(x *exchange) (any, error) {
-		if x.Steps == nil {
-			return nil, newError(api.CodeNotFound, "this agent cannot store steps")
-		}
 		m, status := x.Book.Find(x.names[0])
 		if m == nil {
 			return nil, statusError(status)

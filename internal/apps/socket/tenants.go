@@ -1,34 +1,19 @@
 package socket
 
 import (
-	"context"
 	"maps"
 	"slices"
 	"strings"
 
-	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/config"
 )
 
-// Tenants inspects and manages individual tenants. It is safe for concurrent use. Errors that clients can act on have
-// the type *api.Error.
-type Tenants interface {
-	// Tenant returns the details of one tenant of a queue.
-	Tenant(ctx context.Context, queue, key string) (*api.Tenant, error)
-	// Plan returns the plan that currently applies to the tenant.
-	Plan(ctx context.Context, queue, key string) (*api.KeyPlan, error)
-	// SetPlan assigns one of the queue's plans to the tenant. An empty plan removes the assignment.
-	SetPlan(ctx context.Context, queue, key, plan string) (*api.KeyPlan, error)
-	// Erase removes all of the tenant's data from the queue. After an error, call it again.
-	Erase(ctx context.Context, queue, key string) (*api.Erased, error)
-}
-
 func (x *exchange) handleGetTenant() (any, error) {
-	return x.Tenants.Tenant(x.r.Context(), x.queue.Name, *x.key)
+	return x.Admin.Tenant(x.r.Context(), x.queue.Name, *x.key)
 }
 
 func (x *exchange) handleGetPlan() (any, error) {
-	return x.Tenants.Plan(x.r.Context(), x.queue.Name, *x.key)
+	return x.Admin.Plan(x.r.Context(), x.queue.Name, *x.key)
 }
 
 func (x *exchange) handleSetPlan() (any, error) {
@@ -36,7 +21,7 @@ func (x *exchange) handleSetPlan() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return x.Tenants.SetPlan(x.r.Context(), x.queue.Name, *x.key, plan)
+	return x.Admin.SetPlan(x.r.Context(), x.queue.Name, *x.key, plan)
 }
 
 // readPlan returns the plan that the request's body names, which must be one of plans. For error messages, owner says
@@ -62,11 +47,11 @@ func (x *exchange) readPlan(plans map[string]config.Plan, owner, whose string) (
 }
 
 func (x *exchange) handleUnsetPlan() (any, error) {
-	return x.Tenants.SetPlan(x.r.Context(), x.queue.Name, *x.key, "")
+	return x.Admin.SetPlan(x.r.Context(), x.queue.Name, *x.key, "")
 }
 
 // handleErase removes all of the tenant's data from the queue. It continues if the client disconnects, so that the
 // tenant is not left half erased.
 func (x *exchange) handleErase() (any, error) {
-	return x.Tenants.Erase(x.workCtx, x.queue.Name, *x.key)
+	return x.Admin.Erase(x.workCtx, x.queue.Name, *x.key)
 }

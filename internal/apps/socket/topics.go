@@ -18,15 +18,6 @@ import (
 // is closed.
 const subscriberStopGrace = 200 * time.Millisecond
 
-// Topics relays broadcasts between apps. It is safe for concurrent use. Errors that clients can act on have the type
-// *api.Error.
-type Topics interface {
-	// Broadcast sends b to the topic's current subscribers. It blocks until NATS has received it.
-	Broadcast(ctx context.Context, topic string, b topics.Broadcast) error
-	// Subscribe subscribes to a topic. It blocks until NATS has registered the subscription, for a few seconds at most.
-	Subscribe(topic string) (*topics.Subscriber, error)
-}
-
 // topic validates and returns the topic name in the request path.
 func (x *exchange) topic() (string, error) {
 	switch topic := x.names[0]; {
@@ -52,7 +43,7 @@ func (x *exchange) handleBroadcast() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := x.Topics.Broadcast(x.workCtx, topic, b); err != nil {
+	if err := x.Events.Broadcast(x.workCtx, topic, b); err != nil {
 		return nil, err
 	}
 	x.writeNoContent()
@@ -91,7 +82,7 @@ func (x *exchange) handleSubscribe() (any, error) {
 		return nil, err
 	}
 	defer x.subscribers.Release(1)
-	s, err := x.Topics.Subscribe(topic)
+	s, err := x.Events.Subscribe(topic)
 	if err != nil {
 		return nil, err
 	}

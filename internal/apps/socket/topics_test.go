@@ -17,10 +17,15 @@ import (
 	"github.com/fairlead/fairlead/internal/records/topics"
 )
 
-type hubTopics struct{ *topics.Hub }
+type hubTopics struct {
+	Events
+	hub *topics.Hub
+}
+
+func (h hubTopics) Subscribe(topic string) (*topics.Subscriber, error) { return h.hub.Subscribe(topic) }
 
 func (h hubTopics) Broadcast(ctx context.Context, topic string, b topics.Broadcast) error {
-	return h.Publish(ctx, topic, b)
+	return h.hub.Publish(ctx, topic, b)
 }
 
 // withTopics gives a server the topics of an embedded NATS.
@@ -31,7 +36,7 @@ func withTopics(t *testing.T) func(*Options) {
 		t.Fatal(err)
 	}
 	t.Cleanup(c.Close)
-	return func(o *Options) { o.Topics = hubTopics{c.Topics} }
+	return func(o *Options) { o.Events = hubTopics{hub: c.Topics} }
 }
 
 // subscribe returns the answer to a subscription, behind its first line.

@@ -60,7 +60,7 @@ func (x *exchange) admitWait(ctx context.Context, shares *waitShares, w *api.Job
 // tenantOf looks up the tenant of the job that w names. It returns nil after an error, which the wait then reports.
 func (x *exchange) tenantOf(ctx context.Context, w *api.JobWait) *string {
 	found := make(chan *string, 1)
-	x.Agent.FollowJob(ctx, x.queue, w, 0, func(job *api.Job, _ error) {
+	x.Admin.FollowJob(ctx, x.queue, w, 0, func(job *api.Job, _ error) {
 		if job != nil {
 			found <- new(job.Key)
 		}

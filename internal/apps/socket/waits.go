@@ -129,7 +129,7 @@ func (s *waitStream) handleLine(w *api.JobWait) error {
 	s.cancels[w.Ref] = cancel
 	s.cancelsMu.Unlock()
 	s.pending.Add(1)
-	s.Agent.FollowJob(ctx, s.queue, w, wait, func(job *api.Job, err error) {
+	s.Admin.FollowJob(ctx, s.queue, w, wait, func(job *api.Job, err error) {
 		defer s.pending.Done()
 		defer s.waits.Release(1)
 		defer release()
@@ -147,7 +147,7 @@ func (s *waitStream) handleLine(w *api.JobWait) error {
 // findAgain looks up the current state of the job that w identifies, without waiting for the job to end.
 func (s *waitStream) findAgain(w *api.JobWait) (job *api.Job, err error) {
 	done := make(chan struct{})
-	s.Agent.FollowJob(s.ctx, s.queue, w, 0, func(found *api.Job, foundErr error) {
+	s.Admin.FollowJob(s.ctx, s.queue, w, 0, func(found *api.Job, foundErr error) {
 		job, err = found, foundErr
 		close(done)
 	})

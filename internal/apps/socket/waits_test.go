@@ -18,7 +18,7 @@ import (
 
 // slowJobs has jobs with odd sequences end at once, and the others never.
 type slowJobs struct {
-	Agent
+	Administration
 	waiting, asked atomic.Int64
 }
 
@@ -46,7 +46,7 @@ func (s *slowJobs) FollowJob(ctx context.Context, def *config.Queue, w *api.JobW
 func slowRig(t *testing.T, change func(*limits)) (*rig, *slowJobs) {
 	jobs := &slowJobs{}
 	return newRig(t, func(o *Options) {
-		jobs.Agent, o.Agent = o.Agent, jobs
+		jobs.Administration, o.Admin = o.Admin, jobs
 		change(o.limits)
 	}), jobs
 }

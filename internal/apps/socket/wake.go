@@ -1,22 +1,12 @@
 package socket
 
 import (
-	"context"
-
 	"github.com/fairlead/fairlead/agent/api"
 )
-
-// Waker ends the backoff or snooze of jobs. It is safe for concurrent use.
-type Waker interface {
-	Wake(ctx context.Context, queue string, r api.WakeRequest) (*api.Woken, error)
-}
 
 // handleWake ends the backoff or snooze of the jobs that the request body selects.
 func (x *exchange) handleWake() (any, error) {
 	const hint = `send {"seq":17}, {"id":"order-17","key":"acme"}, {"key":"acme"} or {"all":true}`
-	if x.Waker == nil {
-		return nil, newError(api.CodeNotFound, "this agent cannot wake jobs")
-	}
 	var body struct {
 		Seq *uint64 `json:"seq"`
 		ID  *string `json:"id"`
@@ -42,5 +32,5 @@ func (x *exchange) handleWake() (any, error) {
 	if err := checkFilter(&r.ID, r.Key); err != nil {
 		return nil, err
 	}
-	return x.Waker.Wake(x.r.Context(), x.queue.Name, r)
+	return x.Admin.Wake(x.r.Context(), x.queue.Name, r)
 }

@@ -53,13 +53,13 @@ func TestAPurgeInPagesSparesNewerJobsAndOtherTenants(t *testing.T) {
 		}
 		until := uint64(0)
 		for _, want := range []string{"2 true", "1 false", "0 false"} {
-			page, err := svc.Purge(t.Context(), "q", new("acme"), 2, until)
+			page, err := svc.Purge(t.Context(), "q", "", new("acme"), 2, until)
 			servicetest.Must(t, err)
 			f.Want("removed, and more", want, page.Removed, page.More)
 			until = page.Until
 			f.Publish(broker.Publication{Key: "acme"})
 		}
-		rest, err := svc.Purge(t.Context(), "q", nil, 0, 0)
+		rest, err := svc.Purge(t.Context(), "q", "", nil, 0, 0)
 		servicetest.Must(t, err)
 		f.Want("the rest", "4 false", rest.Removed, rest.More)
 	})

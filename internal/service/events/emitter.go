@@ -16,7 +16,7 @@ import (
 // subscriptionTimeout is how long an event waits for a subscription that is being set up.
 const subscriptionTimeout = 4 * time.Second
 
-// Emitter stores events and relays broadcasts. It implements [socket.Events] and [socket.Topics], and is safe for
+// Emitter stores events and relays broadcasts. It implements [socket.Events], and is safe for
 // concurrent use.
 type Emitter struct {
 	node     *node.Node

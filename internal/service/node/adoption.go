@@ -89,5 +89,5 @@ func (st settler) JoinWorker(m *broker.Message, w *inflight.Worker) {
 	st.node.Member(m.Queue).Post(func(*leader.Member) { m.Job.Join(w) })
 }
 
-// Wake tells the capsules of a queue that they may have a free slot.
-func (st settler) Wake(queue string) { st.node.wakeCapsules(queue) }
+// WakeCapsules tells the capsules of a queue that they may have a free slot.
+func (st settler) WakeCapsules(queue string) { st.node.wakeCapsules(queue) }

@@ -71,8 +71,8 @@ func (s *Service) Table() string { return s.table.name() }
 // LargestPayload implements [relaywatch.Watcher]. The limit of NATS applies to a job as it is stored, so a queue that
 // compresses can take larger payloads.
 func (s *Service) LargestPayload() int64 {
-	largest := s.server.MaxStored()
-	for _, q := range s.server.Definitions() {
+	largest := s.server.Agent.MaxStored()
+	for _, q := range s.server.Agent.Definitions() {
 		if q.Compress != nil {
 			if largest == 0 || q.Limits.MaxPayload == 0 {
 				return 0
