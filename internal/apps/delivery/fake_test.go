@@ -138,6 +138,9 @@ type fakeOwner struct {
 	endings  []queue.Result
 }
 
+func (*fakeOwner) Concurrency() int                                    { return 1 }
+func (*fakeOwner) Limited() bool                                       { return false }
+func (*fakeOwner) InvitesOverlap() bool                                { return false }
 func (*fakeOwner) Name() string                                        { return "" }
 func (*fakeOwner) Failed(*broker.Message, queue.Result, time.Duration) {}
 

@@ -210,6 +210,9 @@ func (f *fakeAgent) Adopt(_ *broker.Message, _ string, _ bool, done func(api.Sta
 
 func (*fakeAgent) JoinWorker(*broker.Message, *inflight.Worker)        {}
 func (*fakeAgent) WakeCapsules(string)                                 {}
+func (*fakeAgent) Concurrency() int                                    { return 1 }
+func (*fakeAgent) Limited() bool                                       { return false }
+func (*fakeAgent) InvitesOverlap() bool                                { return false }
 func (*fakeAgent) Name() string                                        { return "" }
 func (*fakeAgent) Failed(*broker.Message, queue.Result, time.Duration) {}
 

@@ -194,14 +194,14 @@ func (x *exchange) fetch(t *pullParams) ([]*broker.Message, delivery.Owner, erro
 		return nil, nil, nil
 	}
 	msgs, owner, err := x.Agent.Pull(ctx, t.capsule, t.request)
-	if c, ok := owner.(interface{ Concurrency() int }); ok { // it can change with the sessions' slots
-		x.w.Header()[api.HeaderConcurrency] = []string{strconv.Itoa(c.Concurrency())}
-	}
-	if c, ok := owner.(interface{ Limited() bool }); ok && c.Limited() {
-		x.w.Header()[api.HeaderLimited] = []string{"concurrency"}
-	}
-	if c, ok := owner.(interface{ InvitesOverlap() bool }); ok && t.request.Number > 0 && !t.overflows && c.InvitesOverlap() {
-		x.w.Header()[api.HeaderOverlap] = []string{"backlog"}
+	if owner != nil {
+		x.w.Header()[api.HeaderConcurrency] = []string{strconv.Itoa(owner.Concurrency())}
+		if owner.Limited() {
+			x.w.Header()[api.HeaderLimited] = []string{"concurrency"}
+		}
+		if t.request.Number > 0 && !t.overflows && owner.InvitesOverlap() {
+			x.w.Header()[api.HeaderOverlap] = []string{"backlog"}
+		}
 	}
 	switch {
 	case err == nil || ctx.Err() == nil:

@@ -11,7 +11,7 @@ import (
 )
 
 // oneTenant is an agent all of whose jobs belong to the tenant "looked up".
-type oneTenant struct{ Agent }
+type oneTenant struct{ Administration }
 
 func (oneTenant) FollowJob(_ context.Context, _ *config.Queue, _ *api.JobWait, _ time.Duration, done func(*api.Job, error)) {
 	done(&api.Job{Key: "looked up"}, nil)
@@ -29,7 +29,7 @@ func TestATenantGetsHalfOfTheWaits(t *testing.T) {
 		"without shares": {false, new("named"), map[string]int64{}},
 	} {
 		x, shares := &exchange{Server: new(Server), queue: &config.Queue{FairShare: config.FairShare{Storage: c.shared}}}, newWaitShares(limit)
-		x.Agent = oneTenant{}
+		x.Admin = oneTenant{}
 		var releases []func()
 		for range limit {
 			if release, ok := x.admitWait(t.Context(), shares, &api.JobWait{Key: c.key}); ok {

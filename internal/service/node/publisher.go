@@ -13,9 +13,7 @@ import (
 // Publisher stores the jobs of this agent's apps and schedules, and reports each publish to the metrics and the tracer.
 // It is safe for concurrent use.
 type Publisher struct {
-	// Steps must be set before the first publish to a queue that has steps.
-	Steps StepReserve
-
+	steps   StepReserve
 	node    *Node
 	metrics *metrics.Metrics
 	tracer  *tracing.Tracer // nil without tracing
@@ -34,12 +32,12 @@ func (pub *Publisher) admit(def *config.Queue, p *broker.Publication) error {
 	if err := pub.node.Client.AdmitJob(p, def.Name); err != nil || def.Steps == nil {
 		return err
 	}
-	return pub.Steps.AdmitPublish(def, len(p.Data))
+	return pub.steps.AdmitPublish(def, len(p.Data))
 }
 
 // NewPublisher returns a publisher for a node. tracer may be nil.
-func NewPublisher(n *Node, m *metrics.Metrics, tracer *tracing.Tracer) *Publisher {
-	return &Publisher{node: n, metrics: m, tracer: tracer}
+func NewPublisher(n *Node, steps StepReserve, m *metrics.Metrics, tracer *tracing.Tracer) *Publisher {
+	return &Publisher{steps: steps, node: n, metrics: m, tracer: tracer}
 }
 
 // Publish stores one job, and blocks until JetStream has confirmed it. Errors are API errors.
@@ -82,7 +80,7 @@ func (pub *Publisher) begin(queue string, p *broker.Publication) (def *config.Qu
 	return def, func(r broker.Receipt, err error) (broker.Receipt, error) {
 		pub.AnnounceStored(queue, r, err)
 		if err != nil && hasSteps {
-			pub.Steps.PublishFailed(queue, err)
+			pub.steps.PublishFailed(queue, err)
 		}
 		err = apierror.Publish(queue, err)
 		span(r, err)

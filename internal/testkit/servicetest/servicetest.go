@@ -53,8 +53,7 @@ func start(t *testing.T, cfg *config.Config) *Fixture {
 	n, fail := node.New(cfg, hclog.NewNullLogger()), func(err error) { t.Error(err) }
 	f := &Fixture{Node: n, NATS: bubble.StartNATS(t), Reconciler: provision.New(n, provision.Options{Fail: fail}), Steps: steps.New(n), t: t}
 	f.Metrics = metrics.New(metrics.Options{Counters: &n.Counters, Queues: cfg.Queues, Logger: n.Log})
-	f.Publisher = node.NewPublisher(n, f.Metrics, nil)
-	f.Publisher.Steps = f.Steps
+	f.Publisher = node.NewPublisher(n, f.Steps, f.Metrics, nil)
 	n.Book.Observe(f.Steps)
 	client, err := broker.Connect(t.Context(), broker.Options{
 		NATS: cfg.NATS, Bucket: cfg.Coordination.Bucket, Agent: cfg.Agent.ID, Logger: n.Log, Counters: &n.Counters, Queues: cfg.Queues, InProcess: f.NATS,
