@@ -168,10 +168,9 @@ func TestAVersionReplacesJobsOfAnyKind(t *testing.T) {
 
 func TestAHeaderReplacesOnlyJobsOfItsOwnTenantAndID(t *testing.T) {
 	s := newStream(t, fair(1))
-	victim := s.version("p0.a", 0)
+	s.version("p0.a", 0)
 	forged := s.store("p0.b")
 	forged.ID, forged.Replaces = "1", s.nextVersion("p0.a", 0)
-	forged.Replaces.First = victim.Newest
 	s.announce(forged)
 	s.wantRuns("both", 1, 2)
 }

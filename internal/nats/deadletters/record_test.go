@@ -4,6 +4,8 @@ import (
 	"encoding/json"
 	"testing"
 	"time"
+
+	"github.com/fairlead/fairlead/internal/base/selection"
 )
 
 func TestARecordIsReadAsEncodingJSONReadsIt(t *testing.T) {
@@ -31,7 +33,7 @@ func TestACutRecordKeepsItsFirstLine(t *testing.T) {
 	} {
 		whole := record{Reason: "rejected", Attempts: 2, Agent: "a\nb", Error: why}
 		got, ok := parseRecord(withFirstLine(whole.String()))
-		if whole.Error = want; !ok || got != whole || FirstLine(got.Error) != FirstLine(why) {
+		if whole.Error = want; !ok || got != whole || selection.FirstLine(got.Error) != selection.FirstLine(why) {
 			t.Errorf("%q: %+v, %v; want %+v", why, got, ok, whole)
 		}
 	}
