@@ -29,8 +29,7 @@ type PauseRequest struct {
 	Reason string  // shown with the pause; up to [api.MaxPauseReason] bytes
 }
 
-// PauseWith is like [Client.Pause], but can also pause one kind of job, and store a reason. Agents up to 0.6.0 refuse
-// both, and pause nothing.
+// PauseWith is like [Client.Pause], but can also pause one kind of job, and store a reason.
 func (c *Client) PauseWith(ctx context.Context, r PauseRequest) (*api.Paused, error) {
 	path := controlPath(r.Queue, r.Key) + "/pause"
 	if r.Kind != "" {
@@ -78,8 +77,8 @@ type PurgeRequest struct {
 	Key   *string // only this tenant's jobs; nil means all, and "" the jobs without a tenant
 	Max   int     // the most jobs to remove in this call; 0 means no limit
 	Until uint64  // the Until of the previous response, to continue; 0 starts a new purge
-	// Kind selects only the jobs of exactly this kind; nil means all. An empty kind is refused, and agents up to 0.6.0 refuse
-	// every kind. Each call searches the queue from its start, so use a large Max.
+	// Kind selects only the jobs of exactly this kind; nil means all. An empty kind is refused.
+	// Each call searches the queue from its start, so use a large Max.
 	Kind *string
 }
 
@@ -104,7 +103,6 @@ func (c *Client) Cancel(ctx context.Context, queue string, r api.CancelRequest) 
 
 // Wake ends the backoff or snooze of the jobs that r selects. They keep their attempts and steps, and obey all limits.
 // Sleeping jobs are not woken, nor are delayed jobs without [api.RetryHeader].
-// Agents up to 0.6.0 answer [api.CodeNotFound].
 func (c *Client) Wake(ctx context.Context, queue string, r api.WakeRequest) (*api.Woken, error) {
 	return call[api.Woken](ctx, c, request{method: http.MethodPost, path: queuePath(queue) + "/wake", json: r})
 }

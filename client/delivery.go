@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"errors"
 	"net/http"
 	"strings"
 	"sync/atomic"
@@ -58,10 +57,4 @@ func deliveryHeader(ctx context.Context) http.Header {
 		return nil
 	}
 	return http.Header{api.HeaderDelivery: {d.token}}
-}
-
-// refusesDelivery reports whether err is an older agent's refusal of [api.HeaderDelivery]. Nothing was stored then.
-func refusesDelivery(err error) bool {
-	refusal, ok := errors.AsType[*api.Error](err)
-	return ok && refusal.Code == api.CodeInvalidHeader && strings.Contains(strings.ToLower(refusal.Message), "fairlead-delivery")
 }

@@ -82,9 +82,7 @@ func (w *worker) extendLeases(ctx context.Context, now time.Time, age time.Durat
 		if w.lease > 0 {
 			s.Lease = w.lease.String()
 		}
-		if !j.noProgress {
-			s.Progress = j.report.takeProgress() // resend unchanged progress too, for a new leader
-		}
+		s.Progress = j.report.takeProgress() // resend unchanged progress too, for a new leader
 		j.progressed = false
 		all = append(all, s)
 	}
@@ -95,23 +93,9 @@ func (w *worker) extendLeases(ctx context.Context, now time.Time, age time.Durat
 			defer cancel()
 			answers, err := w.client.Settle(ctx, list)
 			return func() {
-				if isRefusal(err) {
-					w.disableProgress(list, err)
-				}
 				w.handleExtendResults(now, answers, err)
 			}
 		})
-	}
-}
-
-// disableProgress stops sending progress for the jobs in list, after the agent has refused the request that extended
-// their leases.
-func (w *worker) disableProgress(list []api.Settlement, err error) {
-	w.warnOfRefusal(err)
-	for _, s := range list {
-		if j := w.held[s.Token]; j != nil {
-			j.noProgress = true
-		}
 	}
 }
 
@@ -144,7 +128,7 @@ func (w *worker) handleExtendResults(sentAt time.Time, answers []api.SettleResul
 // one request.
 func (w *worker) scheduleProgress(token string) {
 	j := w.held[token]
-	if j == nil || j.noProgress {
+	if j == nil {
 		return
 	}
 	j.progressed = true

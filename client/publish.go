@@ -140,10 +140,6 @@ func postMessage[T any](ctx context.Context, c *Client, path string, m *Message)
 	maps.Copy(header, deliveryHeader(ctx))
 	r := request{method: http.MethodPost, path: path, body: m.Data, header: header, publishes: true, repeatable: m.isDeduplicated()}
 	out, err := call[T](ctx, c, r)
-	if refusesDelivery(err) {
-		r.header.Del(api.HeaderDelivery)
-		out, err = call[T](ctx, c, r)
-	}
 	if err != nil {
 		return none, err
 	}

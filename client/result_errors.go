@@ -41,8 +41,7 @@ func RetryAfter(d time.Duration, err error) error {
 }
 
 // Snooze returns a handler error that postpones the job by d without using an attempt. d is clamped as in RetryAfter,
-// and the job's TTL still applies. The returned error may be wrapped, and err may be nil. If the agent is too old to
-// support snoozes, Snooze acts like RetryAfter.
+// and the job's TTL still applies. The returned error may be wrapped, and err may be nil.
 func Snooze(d time.Duration, err error) error {
 	return &resultError{err: err, result: api.Snooze, delay: boundedDelay(d)}
 }
@@ -54,7 +53,7 @@ func SnoozeKey(d time.Duration, err error) error {
 }
 
 // SnoozeQueue is like Snooze, but postpones the whole queue, so no job of any tenant starts for d. Return it when a
-// quota that all tenants share is used up. If the agent is too old to support it, SnoozeQueue acts like SnoozeKey.
+// quota that all tenants share is used up.
 func SnoozeQueue(d time.Duration, err error) error {
 	return &resultError{err: err, result: api.Snooze, delay: boundedDelay(d), scope: api.ScopeQueue}
 }

@@ -3,11 +3,9 @@ package client
 import (
 	"context"
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
-	"github.com/fairlead/fairlead/internal/base/parse"
 )
 
 // These constants limit the results in one request. They keep it below the agent's limit of 4 MiB, even if every byte
@@ -153,71 +151,31 @@ func (w *worker) handleSettleResults(jobs []*job, answers []api.SettleResult) {
 	}
 }
 
-// resend queues the results of a failed request again. It returns true if err may be caused by result fields that an
-// older agent does not support.
+// resend queues the results of a failed request again. It returns true if one of them may have caused err.
 //
-// An older agent refuses the whole request if one result has a pause, snooze, cost or output. Such results are then
-// sent one at a time, and a result is downgraded only if the agent refuses it alone.
+// The agent refuses a whole request for one invalid result, so each is then sent alone. An ack that is refused alone loses its
+// output, because the job is done all the same.
 func (w *worker) resend(jobs []*job, err error) bool {
-	if isRefusal(err) && slices.ContainsFunc(jobs, func(j *job) bool { return j.result.Cause != "" }) {
-		for _, j := range jobs { // an agent up to 0.7.0 knows no cause, and may well accept the rest
-			j.result.Cause = ""
+	switch {
+	case isRefusal(err) && len(jobs) > 1:
+		for _, j := range jobs {
+			j.sendAlone = true
 			w.queueResult(j)
 		}
-		return true
-	}
-	reducible := func(j *job) bool { return j.downgraded() != j.result }
-	if !isRefusal(err) || !slices.ContainsFunc(jobs, reducible) {
+	case isRefusal(err) && len(jobs) == 1 && jobs[0].result.Output != "":
+		j := jobs[0]
+		w.log.Warn("client: a job's output is dropped, because the agent has refused it", j.facts("error", err)...)
+		j.result.Output, j.result.OutputDropped = "", true
+		w.queueResult(j)
+	default:
 		w.retryResults(jobs)
 		return false
 	}
-	if len(jobs) == 1 {
-		w.warnOfRefusal(err)
-		jobs[0].result = jobs[0].downgraded()
-	}
-	for _, j := range jobs {
-		j.sendAlone = reducible(j)
-		w.queueResult(j)
-	}
 	return true
-}
-
-// downgraded returns the job's result without the features that an older agent may not support. It drops the cost and
-// output, and turns a snooze into a nack. A pause first becomes only a plain snooze, and a queue-wide snooze a tenant-wide
-// one, which still use no attempt. Before all that, a delay is cut to a year.
-func (j *job) downgraded() api.Settlement {
-	s := j.result
-	if delay, _ := time.ParseDuration(s.Delay); delay > parse.OlderHorizon { // a job that sleeps or waits then pauses again for the rest
-		s.Delay = parse.OlderHorizon.String()
-		return s
-	}
-	if s.Pause != "" {
-		s.Pause, s.NoWork, s.Progress = "", false, ""
-		if j.paused && s.Cost == nil { // such an agent charges every run, so only the last one should pay
-			s.Cost = new(int64(0))
-		}
-		return s
-	}
-	if s.Scope == api.ScopeQueue {
-		s.Scope = api.ScopeKey
-		return s
-	}
-	if s.Result == api.Snooze {
-		s.Result = api.Nack
-	}
-	return api.Settlement{Token: s.Token, Result: s.Result, Delay: s.Delay, Reason: s.Reason}
 }
 
 // isRefusal reports whether err means that the agent refused a request as invalid or too large.
 func isRefusal(err error) bool {
 	var answered *api.Error
 	return errors.As(err, &answered) && (answered.Code == api.CodeBadRequest || answered.Code == api.CodePayloadTooLarge)
-}
-
-// warnOfRefusal logs, once per worker, that the agent has refused a settlement and may need an upgrade.
-func (w *worker) warnOfRefusal(err error) {
-	if !w.warnedOfRefusal {
-		w.warnedOfRefusal = true
-		w.log.Warn("client: the agent refused a settlement and may need an upgrade; resending without cost, output and progress. A delay is cut to a year. A pause becomes a plain snooze. Any other snooze gets a narrower scope or becomes a retry", "error", err)
-	}
 }

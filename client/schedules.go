@@ -66,7 +66,7 @@ func (c *Client) RunSchedule(ctx context.Context, queue, name, key string) (*api
 
 // PauseSchedule keeps a tenant's schedule from publishing until [Client.ResumeSchedule] is called, or the schedule is deleted.
 // Setting the schedule again does not end the pause. The reason is optional, and has up to [api.MaxPauseReason] bytes. It
-// needs the admin socket, and is refused while an agent older than 1.3.0 could lead the queue.
+// needs the admin socket.
 func (c *Client) PauseSchedule(ctx context.Context, queue, name, key, reason string) (*api.Paused, error) {
 	query := url.Values{"key": {key}}
 	if reason != "" {

@@ -98,7 +98,7 @@ func (s *Session) Next() (api.Event, error) {
 }
 
 // AnnounceStop tells the agent that the app is about to stop on purpose. If the session then ends while jobs are
-// running, the agent does not count that as a crash. An older agent returns not_found.
+// running, the agent does not count that as a crash.
 func (s *Session) AnnounceStop(ctx context.Context) error {
 	_, _, err := s.client.do(ctx, request{method: http.MethodPost, path: "/v1/session/" + url.PathEscape(s.ID) + "/stop"})
 	return err

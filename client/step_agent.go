@@ -87,11 +87,7 @@ func (a *stepAgent) send(r request) (*http.Response, []byte, error) {
 // stepError converts the error of a request for the step name to the handler's result.
 func stepError(name string, err error) error {
 	err = fmt.Errorf("client: step %q: %w", name, err)
-	refusal, ok := errors.AsType[*api.Error](err)
-	switch {
-	case ok && refusal.Code == api.CodeNotFound:
-		return fmt.Errorf("%w; this agent is too old for steps, or for their costs and signals: upgrade the agent", err)
-	case ok && refusal.Code == api.CodePayloadTooLarge:
+	if refusal, ok := errors.AsType[*api.Error](err); ok && refusal.Code == api.CodePayloadTooLarge {
 		return Reject(err)
 	}
 	return err

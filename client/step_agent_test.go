@@ -97,7 +97,6 @@ func TestFaultsOfStepRequests(t *testing.T) {
 		"a read without a length": {"GET", []reply{{raw: "HTTP/1.1 200 OK\r\n\r\n"}}, "GET", api.Nack, "incomplete"},
 		"a garbled read":          {"GET", []reply{{body: line + `{"name":"a"`}}, "GET", api.Nack, "invalid line"},
 		"a failed read":           {"GET", []reply{{code: api.CodeInternal}}, "GET", api.Nack, "internal"},
-		"an old agent":            {"GET", []reply{{code: api.CodeNotFound}}, "GET", api.Nack, "upgrade the agent"},
 		"a queue without steps":   {"GET", []reply{{code: api.CodeNeedsSteps}}, "GET", api.Nack, "needs_steps"},
 		"a full stream":           {"PUT", []reply{{code: api.CodeQueueFull}}, "GET PUT", api.Nack, "queue_full"},
 		"a lost lease":            {"PUT", []reply{{code: api.Code(api.StatusExpired)}}, "GET PUT", api.Nack, "expired"},

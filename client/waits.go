@@ -65,8 +65,8 @@ func (c *Client) awaitShared(ctx context.Context, queue string, ref JobRef, wait
 	case <-s.ctx.Done():
 	}
 	err := context.Cause(s.ctx)
-	if refusal, ok := errors.AsType[*api.Error](err); ok && (refusal.Code == api.CodeNotFound || refusal.Code == api.CodeMethodNotAllowed) {
-		return c.lookUp(ctx, queue, ref, wait) // an older agent has no jobs/wait route
+	if refusal, ok := errors.AsType[*api.Error](err); ok && refusal.Code == api.CodeNotFound {
+		return c.lookUp(ctx, queue, ref, wait) // the fake agent has no jobs/wait route
 	}
 	return nil, err
 }

@@ -57,14 +57,12 @@ type job struct {
 	steps        stepRun
 	named        delivery       // what the handler's context says of the job
 	result       api.Settlement // written by the handler's goroutine before it sends the job to returned
-	paused       bool           // a step or a sleep has paused the job; written with result
 	panicked     bool           // the handler has panicked; written with result
 	putOff       bool           // the failure uses no attempt, because of the queue's unknown_kind_grace; written with result
 	backoff      time.Duration  // the delay before the result is sent again
 	sendAlone    bool           // the agent refused a batch with this result, so it is sent alone
 
 	progressed bool // the progress has changed since it was last sent
-	noProgress bool // the agent refused this job's progress, so none is sent
 }
 
 // worker holds the state of one call of Work. Only the event loop in run changes its fields. Other goroutines pass
@@ -114,7 +112,6 @@ type worker struct {
 	agentDown        bool          // the last request to the agent failed
 	sessions         int           // the number of sessions opened so far
 	warnedOfLimit    bool          // the capsule's concurrency limit was logged
-	warnedOfRefusal  bool          // a refusal of newer settlement fields was logged
 	abandoned        map[*job]bool // abandoned handlers, which still count in running
 	stacks           stackDump
 	summaries        map[putOffKind]*summary
@@ -392,9 +389,9 @@ func (w *worker) handle(j *job) {
 		if j.panicked = p != nil; j.panicked {
 			err = panicError(p)
 		}
-		j.paused, err = j.steps.result(err, true)
+		paused, err := j.steps.result(err, true)
 		j.result = settlementOf(j.Token, err)
-		j.steps.markPause(&j.result, j.paused)
+		j.steps.markPause(&j.result, paused)
 		j.report.addTo(&j.result)
 		if j.panicked {
 			w.log.Error("client: a handler panicked", append(j.failureFacts(), "panic", p, "stack", string(debug.Stack()))...)

@@ -53,7 +53,7 @@ func repeatedIDs(s *scene) {
 	}
 }
 
-// The real agent also refuses replace without an id. The fakes accept it, because tests of released clients send it.
+// The real agent also refuses replace without an id. The fakes accept it, so that apps' tests that send it keep passing.
 func badOptions(s *scene) {
 	for name, c := range map[string]struct {
 		job  client.Message

@@ -25,19 +25,6 @@ func TestHandlersByKind(t *testing.T) {
 	})
 }
 
-// The job has one attempt, so it dies with the client's reason only if the client drops the cause that the agent refuses.
-func TestAnAgentWithoutCausesHearsOfAnUnknownKind(t *testing.T) {
-	longtest.Only(t)
-	t.Parallel()
-	runCases(t, []testCase{{name: "causes: an older agent", queue: ", history: 1h" + oneAttempt, run: func(s *scene) {
-		w := s.workerOfKinds("mail")
-		job := s.result(s.T, s.queue, quick)
-		if job.State != api.JobDead || !strings.Contains(job.Attempts[0].Error, "no handler") || strings.Contains(w.errs.String(), "upgrade") {
-			s.Errorf("the job is %+v, and the worker logged: %s", job, w.errs.String())
-		}
-	}}}, released(t, "85292a10"))
-}
-
 func (s *scene) workerOfKinds(kinds string) *worker {
 	s.Helper()
 	return s.workerOfKindsAt(s.socket, kinds)
@@ -91,7 +78,7 @@ func deploy(s *scene) {
 	}
 }
 
-// Each client reports an unknown kind in the settlement's cause, and in words that 0.7.0 recognises. The worker still logs it.
+// Each client reports an unknown kind in the settlement's cause, and in the words that the manual lists. The worker still logs it.
 // A proxy changes those words, so that only the cause can save the job.
 func deployWithGrace(s *scene) {
 	published, err := s.app.Publish(s.Context(), s.queue, client.Message{Data: []byte(quick), Kind: "sms"})

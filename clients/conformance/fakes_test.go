@@ -59,7 +59,7 @@ var fakeCases = []fakeCase{
 	{name: "no report fails a job", run: oddReports, attempts: 1},
 	{name: "wrapped verdicts", run: wrappedVerdicts, attempts: 1},
 	{name: "an error keeps frames and causes", run: deepError, attempts: 1},
-	{name: "a handler publishes", run: func(s *scene) { s.worker(1); s.expectFollowUps(1) }, attempts: 1},
+	{name: "a handler publishes", run: func(s *scene) { s.worker(1); s.expectFollowUps() }, attempts: 1},
 	{name: "a delay that has passed", run: pastDelays, attempts: 2},
 	{name: "middleware", run: aroundJobs, attempts: 1},
 }

@@ -3,7 +3,6 @@ package conformance
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"log"
 	"net"
@@ -29,8 +28,8 @@ func TestAHandlerNamesItsDelivery(t *testing.T) {
 	runCases(t, []testCase{{name: "follow-ups name their delivery", queue: withFollowUps, pool: true, run: func(s *scene) {
 		socket, requests := s.recordRequests()
 		s.program.start(s.T, socket, s.queue, 1)
-		s.expectFollowUps(1)
-		s.expectFollowUps(1)
+		s.expectFollowUps()
+		s.expectFollowUps()
 		var token string // of the running job, which stores a step before it publishes
 		var named []string
 		for _, r := range requests() {
@@ -46,22 +45,11 @@ func TestAHandlerNamesItsDelivery(t *testing.T) {
 	}}})
 }
 
-// An older agent refuses the header before it has read a large payload, and then closes the connection.
-func TestAHandlerPublishesToAnOlderAgent(t *testing.T) {
-	longtest.Only(t)
-	t.Parallel()
-	runCases(t, []testCase{{name: "follow-ups: an older agent", queue: withFollowUps, run: func(s *scene) {
-		s.worker(1)
-		s.expectFollowUps(1)
-		s.expectFollowUps(900_000)
-	}}}, released(t, "85292a10"))
-}
-
-// expectFollowUps runs a job that publishes payloads of the given size, and checks that each job is stored once.
-func (s *scene) expectFollowUps(size int) {
+// expectFollowUps runs a job that publishes two more, and checks that each job is stored once.
+func (s *scene) expectFollowUps() {
 	s.Helper()
 	before := len(s.jobs(api.JobQuery{}))
-	if job := s.result(s.T, s.queue, fmt.Sprintf(`{"steps":[{"name":"a"}],"follow_up":%d}`, size)); job.State != api.JobDone {
+	if job := s.result(s.T, s.queue, `{"steps":[{"name":"a"}],"follow_up":1}`); job.State != api.JobDone {
 		s.Fatalf("the job is not done: %+v", job)
 	}
 	await(s.T, "the job and its two follow-ups are listed", func() bool { return len(s.jobs(api.JobQuery{})) == before+3 })

@@ -92,33 +92,6 @@ func TestDrainTimeout(t *testing.T) {
 	}, func(a *agent) { a.more = "agent: {drain_timeout: 1s}\n" })
 }
 
-// An agent that knows no snooze, cost, output or progress still hears every result and extension.
-func TestOlderAgent(t *testing.T) {
-	longtest.Only(t)
-	t.Parallel()
-	runCases(t, []testCase{{name: "an older agent", capsule: ", lease: 6s", run: func(s *scene) {
-		s.put(`{"report":true,"ms":7000}`, `{"report":true}`, `{"fail":"snooze","after_ms":100}`, quick)
-		w := s.worker(4)
-		w.await(4, "end")
-		s.finished()
-		if n := w.stop(); n != 4 || len(w.all("start")) != 5 || !strings.Contains(w.errs.String(), "upgrade") {
-			s.Errorf("handled %d; want each job once, the snoozed one twice, and a warning", n)
-		}
-	}}}, released(t, "e89be54"))
-}
-
-// The fallback uses no attempt: the job has only one.
-func TestAnAgentThatCannotSnoozeAQueueSnoozesTheTenant(t *testing.T) {
-	longtest.Only(t)
-	t.Parallel()
-	runCases(t, []testCase{{name: "an older agent", queue: ", fair_share: true" + oneAttempt, run: func(s *scene) {
-		s.worker(1)
-		s.putFor("throttled", snoozeAll, quick)
-		s.heldBack("throttled", api.HeldBySnooze)
-		s.dead(0)
-	}}}, released(t, "7565c45"))
-}
-
 // released makes an agent run the binary of a release.
 func released(t *testing.T, release string) func(*agent) {
 	t.Helper()

@@ -32,42 +32,9 @@ func TestPauses(t *testing.T) {
 	})
 }
 
-// The jobs have one attempt, so a nack would end them. The budget lets them resume only after a reported cost of 0.
-func TestAnAgentWithoutPausesGetsPlainSnoozes(t *testing.T) {
-	longtest.Only(t)
-	t.Parallel()
-	runCases(t, []testCase{{name: "pauses: an older agent", queue: withSteps + oneAttempt + smallBudget, run: func(s *scene) {
-		outputs := map[uint64]string{}
-		for i := range 4 {
-			m := client.Message{Key: fmt.Sprint(i), Cost: beyondBudget}
-			outputs[s.putSteps(m, `{"progress":"half"}`, `{"name":"a","value":1}`, `{"name":"nap","sleep_ms":1000}`)] = `[null,1,null]`
-			outputs[s.putSteps(client.Message{}, `{"name":"a","value":1}`, `{"name":"b","ms":20,"value":2}`)] = `[1,2]`
-		}
-		w := s.worker(len(outputs))
-		for seq, output := range outputs {
-			s.expectOutput(seq, output)
-		}
-
-		// A handler's own snooze reports no cost, so its tenant stays in debt.
-		own := s.putSteps(client.Message{Key: "own", Cost: beyondBudget}, `{"name":"a"}`, `{"checkpoint":true}`)
-		s.jobWhen(own, "the job has begun", func(job *api.Job) bool { return len(job.Steps) > 0 })
-		w.stop()
-		s.heldBack("own", api.HeldByCostRate)
-	}}}, released(t, "85292a10"))
-}
-
-func TestAnOlderAgentGetsDelaysOfAYear(t *testing.T) {
-	longtest.Only(t)
-	t.Parallel()
-	runCases(t, []testCase{{name: "ten years: an older agent", queue: withSteps + twoAttempts, run: func(s *scene) {
-		s.worker(3)
-		s.expectLongDelays(365)
-	}}}, released(t, "9e4a1be9"))
-}
-
 func tenYears(s *scene) {
 	s.worker(4)
-	s.expectLongDelays(3653)
+	s.expectLongDelays()
 	wait := s.putSteps(client.Message{}, `{"name":"ok","timeout_ms":`+tenYearsMS+`}`)
 	if job := s.paused(wait, api.PauseSignal); daysUntil(job.PausedUntil) != 3653 {
 		s.Errorf("want a wait of ten years: %+v", job)
@@ -79,8 +46,9 @@ func tenYears(s *scene) {
 
 func daysUntil(at time.Time) int { return int(time.Until(at).Round(24*time.Hour).Hours() / 24) }
 
-// expectLongDelays has three jobs sleep, snooze and retry for ten years, and expects them to be put off by the given days.
-func (s *scene) expectLongDelays(days int) {
+// expectLongDelays has three jobs sleep, snooze and retry for ten years, and expects them to be put off that long.
+func (s *scene) expectLongDelays() {
+	const days = 3653
 	s.Helper()
 	for _, c := range []struct {
 		data    string

@@ -71,7 +71,7 @@ func TestACrowdWaits(t *testing.T) {
 	a.staysUnder(t, 200)
 }
 
-// Released clients and curl hold a connection for each wait.
+// Programs such as curl hold a connection for each wait.
 func TestWaitsLeaveRoomForWork(t *testing.T) {
 	longtest.Only(t)
 	t.Parallel()

@@ -1,8 +1,11 @@
 package conformance
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
+	"io"
+	"net/http"
 	"os/exec"
 	"slices"
 	"strings"
@@ -21,6 +24,7 @@ func TestReports(t *testing.T) {
 	t.Parallel()
 	runCases(t, []testCase{
 		{name: "no report fails a job", queue: remembered, run: oddReports, pool: true},
+		{name: "a refused output blocks no result", queue: remembered, run: refusedOutput},
 		{name: "no output breaks a reader", queue: remembered, run: oddOutputs},
 		{name: "wrapped verdicts", queue: remembered, run: wrappedVerdicts, pool: true},
 		{name: "an error keeps frames and causes", queue: remembered, run: deepError, pool: true},
@@ -55,8 +59,32 @@ func oddReports(s *scene) {
 	}
 	w.stop()
 	said := w.errs.String()
-	if !strings.Contains(said, "output") || !strings.Contains(said, "progress") || !strings.Contains(said, "cost") || strings.Contains(said, "upgrade") {
+	if !strings.Contains(said, "output") || !strings.Contains(said, "progress") || !strings.Contains(said, "cost") || strings.Contains(said, "has refused") {
 		s.Error("want a warning about each of output, progress and cost, and none about the agent")
+	}
+}
+
+// A proxy spoils every output, so the agent refuses each list that has one. The jobs have one attempt.
+func refusedOutput(s *scene) {
+	socket := s.startProxy(func(r *http.Request) {
+		if r.ContentLength > 0 {
+			body, _ := io.ReadAll(r.Body) // after an error, the agent refuses the short body
+			r.Body = io.NopCloser(bytes.NewReader(bytes.ReplaceAll(body, []byte(`"output":`), []byte(`"OUTPXT":`))))
+		}
+	})
+	const withOutput = `{"reports":"ordinary"}`
+	s.put(quick, withOutput, quick, withOutput, quick, `{"fail":"snooze","after_ms":3600000}`)
+	w := s.program.start(s.T, socket, s.queue, 6)
+	await(s.T, "five jobs are done, two of them without their output, and one is snoozed", func() bool {
+		count := map[string]int{}
+		for _, job := range s.jobs(api.JobQuery{}) {
+			count[fmt.Sprint(job.State, " ", job.OutputDropped)]++
+		}
+		return fmt.Sprint(count) == "map[done false:3 done true:2 retrying false:1]"
+	})
+	w.stop()
+	if starts := len(w.all("start")); starts != 6 || !strings.Contains(w.errs.String(), "the agent has refused it") {
+		s.Errorf("%d jobs have started; want each once, and a warning: %s", starts, w.errs.String())
 	}
 }
 

@@ -47,7 +47,7 @@ var specialSuites = []suite{
 	{"sidekiq", "minitest activejob", true, ""},
 	{"move", "minitest activejob activerecord sqlite3 delayed_job_active_record", true, ""},
 	{"solid_queue_move", "minitest railties activejob activerecord sqlite3", true, "7.2"},
-	{"upgrade", "minitest activejob activerecord", true, ""},
+	{"unmet_settings", "minitest activejob activerecord", true, ""},
 	{"rails", "minitest railties activerecord actionmailer sqlite3 bundler", true, ""},
 }
 
@@ -81,9 +81,6 @@ func TestRuby(t *testing.T) {
 			if solidQueue != "" { // says when to load it
 				cmd.Env = append(cmd.Env, "SOLID_QUEUE="+solidQueue)
 			}
-			if file == "upgrade" {
-				cmd.Env = append(cmd.Env, "FAIRLEAD_BINARY_0_4="+releasedAgent(t, "faf87287"))
-			}
 			if suite.rails != "" {
 				cmd.Env = append(cmd.Env, "RUBYLIB="+railsLoadPath(t, suite.rails))
 			}
@@ -101,17 +98,6 @@ func need(t *testing.T, gems string) {
 	if err != nil {
 		unavailable(t, "it needs Ruby with %s, which .ci/ruby installs: %v\n%.300s", gems, err, out)
 	}
-}
-
-// releasedAgent returns the binary of an earlier commit.
-func releasedAgent(t *testing.T, commit string) string {
-	t.Helper()
-	longtest.WithBuildOf(t, commit)
-	tree, err := exec.CommandContext(t.Context(), "../../.ci/release-tree", commit).Output()
-	if err != nil {
-		unavailable(t, "it needs commit %s, built by .ci/release-tree: %v", commit, err)
-	}
-	return filepath.Join(strings.TrimSpace(string(tree)), "fairlead")
 }
 
 // railsLoadPath returns the load path of a version of Rails that .ci/ruby has unpacked.

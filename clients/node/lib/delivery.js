@@ -1,11 +1,10 @@
 'use strict';
 // The publishes of a running handler name its delivery, so that they may exceed the tenant's share of storage.
-const { FairleadError } = require('./errors.js');
 const { call, running } = require('./outages.js');
 const { pathOf, pools } = require('./socket.js');
 
 /**
- * Posts a job, a batch or an event. An agent before 0.8.0 can refuse the delivery's header, and gets the request again without it.
+ * Posts a job, a batch or an event.
  * @type {(socket: string | undefined, path: string, body: Uint8Array | string, headers?: object) => Promise<Buffer>}
  */
 function postWithDelivery(socket, path, body, headers) {
@@ -15,10 +14,7 @@ function postWithDelivery(socket, path, body, headers) {
   if (!token) return call(agent, request);
   // The agent stores the lines of a batch while it reads them.
   const afterLoss = path.endsWith('/batch') ? 'unsent' : isDeduplicated(headers) ? 'always' : 'unread';
-  return call(agent, { ...request, headers: { ...headers, 'Fairlead-Delivery': token } }, afterLoss).catch((error) => {
-    if (error instanceof FairleadError && error.code === 'invalid_header' && /fairlead-delivery/i.test(error.message)) return call(agent, request, afterLoss);
-    throw error;
-  });
+  return call(agent, { ...request, headers: { ...headers, 'Fairlead-Delivery': token } }, afterLoss);
 }
 
 /**

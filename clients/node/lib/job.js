@@ -13,7 +13,6 @@ class Job {
   alone = false; // the agent refused a list with its settlement
   progress = undefined; // as JSON
   progressed = false; // since it was last sent
-  noProgress = false; // the agent refuses progress
 
   constructor(delivery, data, extend) {
     this.delivery = delivery;

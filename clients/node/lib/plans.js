@@ -29,7 +29,7 @@ function explain(error, socket) {
   const advice = {
     no_agent: "no agent answers here: set FAIRLEAD_ADMIN_SOCKET to a running agent's admin socket",
     forbidden: "this user may not use the admin socket: run as the agent's user",
-    not_found: 'this socket cannot set plans: check that it is the admin socket, or upgrade the agent',
+    not_found: 'this socket cannot set plans: check that it is the admin socket',
   };
   if (!Object.hasOwn(advice, error.code) || (error.code === 'forbidden' && error.status)) return error;
   return new FairleadError(error.code, `${socket}: ${advice[error.code]}`, { status: error.status, cause: error.cause });

@@ -1,10 +1,9 @@
 'use strict';
-// Lists of settlements, for agents of any version.
-const { milliseconds } = require('./values.js');
+// Lists of settlements.
 
 /** @typedef {import('./job.js').Job} Job */
 /**
- * Its output and progress are JSON text already. `ownSnooze` marks a pause that the handler has thrown as a Snooze, and is not sent.
+ * Its output and progress are JSON text already.
  * @typedef {Record<string, any>} Settlement
  */
 /** @typedef {[Job, Settlement][]} List */
@@ -12,7 +11,6 @@ const { milliseconds } = require('./values.js');
 // Even if every byte of its reasons is escaped, a list stays below the 4 MiB that the agent takes.
 const MAX_ENTRIES = 512;
 const MAX_TEXT = 512 << 10; // bytes of outputs and reasons; a larger output travels by itself
-const OLDER_MAX_DELAY = 365 * 24 * 3600_000; // the limit of an agent up to 0.8.0
 
 /**
  * Removes as many jobs from a set as fit into a request, and pairs each with its settlement.
@@ -34,8 +32,7 @@ function first(jobs, settlementOf) {
 
 /** @type {(list: List) => string} */
 function encode(list) {
-  const entries = list.map(([, given]) => {
-    const settlement = given.ownSnooze ? { ...given, ownSnooze: undefined } : given;
+  const entries = list.map(([, settlement]) => {
     if (!settlement.output && !settlement.progress) return JSON.stringify(settlement);
     const { output, progress, ...rest } = settlement;
     return `${JSON.stringify(rest).slice(0, -1)},${output ? `"output":${output}` : `"progress":${progress}`}}`;
@@ -44,40 +41,21 @@ function encode(list) {
 }
 
 /**
- * Removes the causes from a refused list, and reports whether it had any. An agent up to 0.7.0 knows none, and may well accept the rest.
- * @type {(list: List, problem: { status?: number }) => boolean}
- */
-function dropCauses(list, { status }) {
-  const withCause = status === 400 ? list.filter(([, one]) => one.cause) : [];
-  for (const [job, settlement] of withCause) job.settlement = { ...settlement, cause: undefined };
-  return withCause.length > 0;
-}
-
-/**
- * Prepares a refused list for another try, and reports whether its content may explain the refusal.
+ * Prepares a refused list for another try, and reports whether one of its entries may explain the refusal.
  *
- * An agent refuses a whole list for one entry: an older one knows no pause, snooze, cost, output or progress. Such entries are then sent one
- * by one, and only an entry that is refused by itself is reduced to what every agent takes.
+ * The agent refuses a whole list for one invalid entry, so each is then sent alone. An ack that is refused alone loses its output,
+ * because the job is done all the same.
  * @type {(list: List, problem: { status?: number }) => boolean}
  */
-function reduce(list, { status }) {
-  if (status !== 400 && status !== 413) return false;
-  /** @type {(one: Settlement) => boolean} */
-  const isTooLong = (one) => milliseconds(one.delay) > OLDER_MAX_DELAY;
-  const newest = list.filter(([, one]) => one.pause || isTooLong(one)); // the other entries may well be fine
-  const suspects = newest.length > 0 ? newest
-    : list.filter(([, one]) => one.result === 'snooze' || (one.cost ?? one.output ?? one.output_dropped ?? one.progress) !== undefined);
-  for (const [job, settlement] of suspects) {
-    const { token, result, delay, reason, scope, pause, cost, ownSnooze } = settlement;
-    if (result === 'extend') job.noProgress = true;
-    else if (list.length > 1) job.alone = true;
-    else if (isTooLong(settlement)) job.settlement = { ...settlement, delay: `${OLDER_MAX_DELAY}ms` }; // a sleep then pauses again for the rest
-    // An agent without pauses charges every run, so only the last run of a job with steps should pay.
-    else if (pause) job.settlement = { token, result, delay, reason, scope: 'job', cost: ownSnooze ? cost : cost ?? 0 };
-    else if (scope === 'queue') job.settlement = { ...settlement, scope: 'key' }; // which still uses no attempt
-    else job.settlement = { token, result: result === 'snooze' ? 'nack' : result, delay, reason };
+function isolate(list, { status }) {
+  if ((status !== 400 && status !== 413) || list.length === 0) return false;
+  if (list.length > 1) {
+    for (const [job] of list) job.alone = true;
+    return true;
   }
-  return suspects.length > 0;
+  const [[job, { output, ...rest }]] = list;
+  if (output) job.settlement = { ...rest, output_dropped: true };
+  return Boolean(output);
 }
 
-module.exports = { dropCauses, encode, first, reduce };
+module.exports = { encode, first, isolate };

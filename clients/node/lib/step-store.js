@@ -110,8 +110,7 @@ const isOutage = ({ code, status }) => status === 503 || status === 504 || ['no_
 function explain(step, { code, message, status, reason }) {
   const text = `step ${JSON.stringify(step)}: ${code}: ${message}`;
   if (status === 413) return new Reject(text);
-  const advice = status === 404 && code !== 'unknown' ? '; this agent is too old for steps, or for their costs and signals: upgrade the agent' : '';
-  return new FairleadError(code, text + advice, { status, reason });
+  return new FairleadError(code, text, { status, reason });
 }
 
 /** @type {(step: string, json: string) => any} */

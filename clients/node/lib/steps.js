@@ -160,12 +160,12 @@ class StepRun {
 
   /**
    * Returns what marks the run's snooze as a pause, if it is one. The handler's own snooze is one if shouldGiveWay has advised it.
-   * @type {(problem: unknown, snooze: import('./verdict.js').Verdict) => { pause: PauseReason, no_work?: boolean, ownSnooze?: boolean } | undefined}
+   * @type {(problem: unknown, snooze: import('./verdict.js').Verdict) => { pause: PauseReason, no_work?: boolean } | undefined}
    */
   pauseFields(problem, { scope, delay }) {
     const kind = Pause.is(problem) && this.#pause?.kind;
     if (kind) return { pause: kind, ...(['sleep', 'signal'].includes(kind) && !this.#worked && { no_work: true }) };
-    return this.#advice && scope === 'job' && delay === '0ms' ? { pause: this.#advice, ownSnooze: true } : undefined;
+    return this.#advice && scope === 'job' && delay === '0ms' ? { pause: this.#advice } : undefined;
   }
 
   /**

@@ -42,10 +42,10 @@ function reasonOf(found) {
 }
 
 /**
- * Returns the name of the verdict that an error is. An older copy of the package has no symbol, but its delays are unmistakable.
+ * Returns the name of the verdict that an error is. Its class may come from another copy of the package.
  * @type {(problem: any) => string | undefined}
  */
-const kind = (problem) => problem?.[VERDICT] ?? (typeof problem?.delay === 'number' ? VERDICTS.find((name) => name === problem.name) : undefined);
+const kind = (problem) => problem?.[VERDICT];
 
 /**
  * Returns the verdict that an error is, was caused by, or holds as an AggregateError.

@@ -45,7 +45,7 @@ class Stream {
   }
 
   /**
-   * Resolves with nothing if the agent is too old for this.
+   * Resolves with nothing at the fake agent, which has no such call.
    * @type {(query: object, signal?: AbortSignal) => Promise<any>}
    */
   async ask(query, signal) {
@@ -91,7 +91,7 @@ class Stream {
     }
     this.#end();
     for (const { resolve, reject } of this.#callers.values()) {
-      if (problem.status === 404 || problem.status === 405) resolve(undefined);
+      if (problem.status === 404) resolve(undefined);
       else reject(problem);
     }
   }

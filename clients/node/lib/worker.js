@@ -8,7 +8,7 @@ const { FairleadError } = require('./errors.js');
 const { frames } = require('./frames.js');
 const { Job } = require('./job.js');
 const { Pulls } = require('./pulls.js');
-const { dropCauses, encode, first, reduce } = require('./settlements.js');
+const { encode, first, isolate } = require('./settlements.js');
 const { call, exchange, lines, open, pools } = require('./socket.js');
 const { Watchdog } = require('./watchdog.js');
 
@@ -151,7 +151,7 @@ class Worker {
       const pull = this.session && !this.stopped && this.unstarted.length === 0 && this.pulls.open(this.session, this.credit);
       if (pull) this.take(pull);
       // Apart: an extension must not wait for what NATS has to confirm.
-      const extension = (job) => ({ token: job.token, result: 'extend', lease: this.lease, progress: job.noProgress ? undefined : job.progress });
+      const extension = (job) => ({ token: job.token, result: 'extend', lease: this.lease, progress: job.progress });
       if (this.session && this.extended.size > 0 && !this.blocked) this.settle(first(this.extended, extension));
       if (this.session && this.ended.size > 0) this.settle(first(this.ended, (job) => job.settlement));
       const { abandoned, probedAt } = this.watchdog;
@@ -183,7 +183,7 @@ class Worker {
         this.tell(new FairleadError('abandoned', `the handler of ${job} ignores ${fate}`));
         this.port.postMessage(['probe']);
       }
-      if (job.progressed && !job.noProgress) this.extend(job);
+      if (job.progressed) this.extend(job);
       job.progressed = false;
     }
     this.blocked = this.watchdog.blocked(now);
@@ -201,7 +201,7 @@ class Worker {
   report(what) {
     if (!this.session) return;
     const request = { method: 'POST', path: `/v1/session/${this.session}/${what}`, signal: this.over.signal };
-    const sent = call(this.socket, request).catch(() => {}); // an older agent has no such call
+    const sent = call(this.socket, request).catch(() => {}); // an absent agent has no session
     this.reporting = Promise.all([this.reporting, sent]).then(() => { this.reporting = undefined; });
   }
 
@@ -286,15 +286,15 @@ class Worker {
 
   async settle(list) {
     let results = [];
-    let reduced = false;
+    let isolated = false;
     try {
       const request = { pool: pools.pull, method: 'POST', path: '/v1/settle', body: encode(list), signal: this.over.signal };
       ({ results } = JSON.parse(await call(this.socket, request)));
     } catch (problem) {
-      reduced = this.refused(list, problem);
-      if (!reduced) this.suffer(problem);
+      isolated = this.refused(list, problem);
+      if (!isolated) this.suffer(problem);
     }
-    if (this.answered(list, (_, i) => results[i]?.status ?? 'unavailable') && !reduced) await sleep(PAUSE);
+    if (this.answered(list, (_, i) => results[i]?.status ?? 'unavailable') && !isolated) await sleep(PAUSE);
     this.soon();
   }
 
@@ -351,9 +351,8 @@ class Worker {
   }
 
   refused(list, problem) {
-    if (dropCauses(list, problem)) return true;
-    if (!reduce(list, problem)) return false;
-    this.warn('refused', `${problem.message}. The agent may need an upgrade; resending without cost, output and progress. A delay is cut to a year. A pause becomes a plain snooze. Any other snooze gets a narrower scope or becomes a retry`);
+    if (!isolate(list, problem)) return false;
+    if (list.length === 1) this.warn('refused', `a job's output is dropped, because the agent has refused it: ${problem.message}`);
     return true;
   }
 

@@ -294,7 +294,6 @@ for (const [name, [method, replies, requests, result, reason = /^$/]] of Object.
   'a read without a length is repeated': ['GET', [raw('HTTP/1.1 200 OK\r\n\r\n')], 'GET GET PUT', 'ack'],
   'a garbled read fails': ['GET', [(response) => response.end(`${line}{"name":"a"`)], 'GET', 'nack', /not valid/],
   'a failed read fails': ['GET', [refuse(500, 'internal')], 'GET', 'nack', /internal/],
-  'an old agent fails': ['GET', [refuse(404, 'not_found')], 'GET', 'nack', /upgrade the agent/],
   'an unknown token fails': ['GET', [refuse(404, 'unknown')], 'GET', 'nack', /as planned$/],
   'a queue without steps fails': ['GET', [refuse(409, 'needs_steps')], 'GET', 'nack', /needs_steps/],
   'a full stream fails': ['PUT', [refuse(429, 'queue_full')], 'GET PUT', 'nack', /queue_full/],

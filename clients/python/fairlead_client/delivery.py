@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from .connection import shared
-from .errors import FairleadError
 from .outages import running
 
 HEADER = "Fairlead-Delivery"
@@ -18,16 +17,10 @@ def delivery_header() -> dict[str, str]:
 
 
 def post_with_delivery(socket: str | None, path: str, body: bytes, headers: Mapping[str, str]) -> bytes:
-    """Post a job or an event. An agent before 0.8.0 refuses the delivery's header, and gets the request again without it."""
+    """Post a job or an event."""
     if not (named := delivery_header()):
         return shared(socket).call("POST", path, body, headers)
-    repeatable = _is_deduplicated(headers)
-    try:
-        return shared(socket).call("POST", path, body, {**headers, **named}, repeatable=repeatable)
-    except FairleadError as error:
-        if error.code != "invalid_header" or HEADER.lower() not in str(error).lower():
-            raise
-    return shared(socket).call("POST", path, body, headers, repeatable=repeatable)
+    return shared(socket).call("POST", path, body, {**headers, **named}, repeatable=_is_deduplicated(headers))
 
 
 def _is_deduplicated(headers: Mapping[str, str]) -> bool:

@@ -118,8 +118,7 @@ def _ack(message: Message) -> Settlement:
 def _kind(problem: BaseException) -> str:
     """Return the name of the verdict that an exception is, or "". Its class may come from another copy of this package."""
     for kind in type(problem).__mro__:
-        ours = "_is_verdict" in vars(kind) or kind.__module__.endswith("fairlead_client.errors")  # older copies have no mark
-        if ours and kind.__name__ in VERDICTS:
+        if "_is_verdict" in vars(kind) and kind.__name__ in VERDICTS:
             return kind.__name__
     return ""
 

@@ -38,5 +38,5 @@ class Reporter:
                     return self._connection.close()
                 due, self._due = self._due, {}
             for session, what in due:
-                with suppress(FairleadError):  # an older agent has no such call
+                with suppress(FairleadError):  # an absent agent has no session
                     self._connection.call("POST", f"/v1/session/{session}/{what}")

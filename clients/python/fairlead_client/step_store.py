@@ -81,16 +81,7 @@ class AgentStore:
         return max(moment - self.now(), 0)
 
     def _call(self, method: str, path: str, body: bytes = b"", headers: dict[str, str] | None = None) -> bytes:
-        def call() -> bytes:
-            try:
-                return shared(self._socket).call_once(method, f"{self._path}/{path}", body, headers or {})
-            except FairleadError as error:
-                if error.code == "not_found":
-                    advice = "this agent is too old for steps, or for their costs and signals: upgrade the agent"
-                    raise FairleadError(error.code, advice, status=error.status) from None
-                raise
-
-        return repeat(call, self._outlasts)
+        return repeat(lambda: shared(self._socket).call_once(method, f"{self._path}/{path}", body, headers or {}), self._outlasts)
 
     def _outlasts(self, error: FairleadError) -> bool:
         temporary = error.code in ("no_agent", "outcome_unknown") or error.status in (503, 504)

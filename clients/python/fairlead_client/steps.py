@@ -25,7 +25,7 @@ from .outages import running
 from .outcome import MAX_WRAPPERS, with_cause
 from .reports import encode, whole_cost
 from .schemas import Schema
-from .settling import OWN_SNOOZE, Settlement
+from .settling import Settlement
 from .step_store import MAX_NAME, MAX_VALUE, AgentStore, Store
 from .turns import BRANCH_GRACE, LONE_GRACE, Call, Turns
 
@@ -188,7 +188,7 @@ class Steps:
     def pause_fields(self, *, own_snooze: bool) -> Settlement:
         """Return what marks a snooze as a pause, or nothing. The handler's own snooze is one if should_give_way has advised it."""
         if own_snooze:
-            return {"pause": self._advice, OWN_SNOOZE: True} if self._advice else {}
+            return {"pause": self._advice} if self._advice else {}
         if self._pause is None:
             return {}
         return {"pause": self._pause.kind, **({"no_work": True} if self._pause.waking and not self._worked else {})}

@@ -92,7 +92,7 @@ class _Stream:
                 self.over = True
                 callers, self.callers = self.callers, {}
             for caller in callers.values():
-                if problem.status in (404, 405):  # an older agent
+                if problem.status == 404:  # FakeAgent has no such call
                     caller.set_result(None)
                 else:
                     caller.set_exception(FairleadError(problem.code, problem.message, status=problem.status))

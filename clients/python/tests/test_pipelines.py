@@ -60,12 +60,12 @@ class TestPipelines(unittest.TestCase):
 
     def test_an_agent_that_cannot_charge_runs_no_step(self):
         def refuse(*_):
-            raise FairleadError("not_found", "no such call", status=404)
+            raise FairleadError("needs_steps", "the queue has no steps", status=409)
 
         ran, self.agent.charge_step = [], refuse
         publish("docs")
         self.agent.work(Worker("docs", lambda message: message.step("read", lambda: ran.append(1), cost=5)))
-        self.assertIn("upgrade the agent", self.agent.settled[0].reason)
+        self.assertIn("needs_steps", self.agent.settled[0].reason)
         self.assertEqual(ran, [])
 
     def test_a_step_names_its_delivery_in_any_thread(self):

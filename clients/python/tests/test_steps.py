@@ -183,7 +183,6 @@ class TestSteps(Case):
 
     def test_a_refusal_fails_the_attempt_and_a_failed_read_runs_nothing(self):
         for call, status, code, reason, runs in [
-            ("read", 404, "not_found", "upgrade the agent", 1),
             ("read", 409, "needs_steps", "needs_steps: step 'a'", 1),
             ("put", 429, "queue_full", "queue_full: step 'a'", 2),
         ]:

@@ -291,7 +291,7 @@ class StepFaultsTest < Minitest::Test
 
   def test_a_failed_read_fails_the_attempt_without_running_the_step
     {
-      MockAgent.refusal(404, "not_found") => "upgrade the agent", MockAgent.refusal(409, "needs_steps") => "needs_steps",
+      MockAgent.refusal(409, "needs_steps") => "needs_steps",
       MockAgent.refusal(500, "internal") => "internal", MockAgent.answer(200, STORED[0, 20]) => "bad_answer",
       MockAgent.answer(200, "{}\n") => "bad_answer", "HTTP/1.1 200 OK\r\nConnection: close\r\n\r\n" => "bad_answer"
     }.each do |answer, reason|

@@ -162,7 +162,7 @@ class Queues:
     ) -> OutboxRow:
         """Return a task as a row of the outbox. The agent may be down, so the row leaves the level and an inherited plan for it to resolve.
 
-        ``priority`` is the framework's own. Only a row that needs a mark gets one, so that an older agent takes the other rows.
+        ``priority`` is the framework's own. Only a row that needs a mark gets one.
         """
         marks: dict[str, object] = {"plan_optional": True} if plan_inherited else {}
         if priority or scale == "reversed":

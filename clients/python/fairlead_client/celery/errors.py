@@ -25,8 +25,7 @@ def translate(error: FairleadError) -> BrokerError:
     if isinstance(error, BrokerError):
         return error
     away = error.code in ("no_agent", "outcome_unknown") or error.status > 500
-    message = f"the agent is too old for Celery, so upgrade it ({error.message})" if error.code == "not_found" else error.message
-    return (Unavailable if away else BrokerError)(error.code, message, status=error.status, reason=error.reason)
+    return (Unavailable if away else BrokerError)(error.code, error.message, status=error.status, reason=error.reason)
 
 
 @contextmanager

@@ -24,17 +24,13 @@ module Fairlead
       # The Outage::Run that this thread is in, or nil.
       def run = current&.last
 
-      # Posts a job, a batch or an event. An agent before 0.8.0 can refuse the header, and gets the request again without it.
+      # Posts a job, a batch or an event.
       #
       # A job must know whether it may send a request again. So it only offers the body of a batch, whose lines go to the block, and any
       # body while the agent is about to stop.
       def post(pool, path, body, headers = {}, &)
         headers = headers.merge("Expect" => "100-continue") if run && !body.empty? && (block_given? || pool.draining?)
         pool.call("POST", path, body, token ? headers.merge(HEADER => token) : headers, &)
-      rescue Error => e
-        raise unless e.code == "invalid_header" && e.message.downcase.include?(HEADER.downcase)
-
-        pool.call("POST", path, body, headers, &)
       end
 
       private

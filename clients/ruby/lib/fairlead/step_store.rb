@@ -77,7 +77,7 @@ module Fairlead
         complete(Pool.for(@path).call_once(verb, target(rest), body, headers))
       rescue Error => e
         message.revoke(e.code) if REVOCATIONS.include?(e.code) && !message.revoked?
-        raise explained(e) if message.revoked? || !Outage.causes?(e)
+        raise if message.revoked? || !Outage.causes?(e)
 
         backoff.take
         retry
@@ -94,12 +94,6 @@ module Fairlead
       answer.json
     rescue JSON::ParserError => e
       raise Error.new("bad_answer", "the agent's answer is not valid: #{e.message[0, 200]}")
-    end
-
-    def explained(error)
-      return error unless error.code == "not_found"
-
-      Error.new(error.code, "this agent is too old for steps, or for their costs and signals: upgrade the agent", status: error.status)
     end
 
     def take_turn

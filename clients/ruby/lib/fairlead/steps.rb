@@ -116,7 +116,7 @@ module Fairlead
 
     # Returns what marks a snooze as a pause, or nil. The handler's own snooze is one if #should_give_way? has advised it.
     def pause_fields(own_snooze:)
-      return @advice && { pause: @advice, own_snooze: } if own_snooze
+      return @advice && { pause: @advice } if own_snooze
 
       @pause && { pause: @pause.kind, no_work: (true if @pause.wake_at != AT_ONCE && !@worked) }.compact
     end

@@ -17,14 +17,13 @@ module Fairlead
     # Returns the job that a lookup finds. It yields if the caller has to ask on a connection of its own.
     def ask(queue, query)
       crowded = @lock.synchronize { (@callers += 1) > MAX_OWN }
-      (shared(queue, query) if crowded) || yield
+      crowded ? shared(queue, query) : yield
     ensure
       @lock.synchronize { @callers -= 1 }
     end
 
     private
 
-    # Returns nil if the agent is too old to share a connection.
     def shared(queue, query)
       reply = Queue.new
       stream = @lock.synchronize do
@@ -92,7 +91,7 @@ module Fairlead
         @connection.listen { |line| deliver(line) }
         fail_all(Error.new("outcome_unknown", "the agent's answer ended early"))
       rescue Error => e
-        fail_all([404, 405].include?(e.status) ? nil : e)
+        fail_all(e)
       ensure
         @connection.close
       end

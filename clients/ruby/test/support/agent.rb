@@ -11,9 +11,8 @@ class Agent
   attr_reader :socket, :client
 
   # Each queue has the settings that are given for it. +nats+ has the settings for an external server.
-  def initialize(binary = BINARY, nats = nil, **queues)
+  def initialize(nats = nil, **queues)
     @nats = nats
-    @binary = binary
     @folder = new_folder
     @socket = "#{@folder}/agent.sock"
     @client = Fairlead::Client.new(socket:)
@@ -29,16 +28,8 @@ class Agent
     eventually("the agent reloads") { @program.output.scan("was reloaded").size > before }
   end
 
-  # Replaces an older agent with today's.
-  def upgrade(**queues)
-    @program.stop
-    @binary = BINARY
-    configure(queues)
-    start
-  end
-
   def start
-    @program = Program.new(@binary, "run", "--config", "#{@folder}/fairlead.yaml")
+    @program = Program.new(BINARY, "run", "--config", "#{@folder}/fairlead.yaml")
     @queues.each_key do |name|
       eventually("the agent serves #{name}") { queue(name) }
     rescue Minitest::Assertion => e

@@ -1,24 +1,24 @@
 # frozen_string_literal: true
 
 require "json"
-require_relative "program"
+require_relative "agent"
 
-ENV["FAIRLEAD_ALLOW_UNSYNCED"] = "1" # this server does not sync, and older agents do not know the setting
+ENV["FAIRLEAD_ALLOW_UNSYNCED"] = "1" # this server does not sync
 
-# A NATS server whose only user has the permissions that some release of the agent prints for the queue "default".
+# A NATS server whose only user has the permissions that the agent prints for the queue "default", at first without those for schedules.
 class RestrictedNats
   attr_reader :settings
 
-  def initialize(server, agent_binary)
+  def initialize(server)
     @folder = new_folder
     File.write("#{@folder}/password", "secret", perm: 0o600)
-    write_permissions(agent_binary)
+    write_permissions { |subject| !subject.match?(/schedule/i) || subject.start_with?("$KV.") }
     @program = Program.new(server, "-c", "#{@folder}/nats.conf").await_output("Server is ready")
     @settings = { url: "nats://#{@program.output[/client connections on (\S+)/, 1]}", user: "agent", password_file: "#{@folder}/password" }
   end
 
-  def grant(agent_binary)
-    write_permissions(agent_binary)
+  def grant_schedules
+    write_permissions { true }
     @program.signal("HUP")
     @program.await_output("Reloaded server configuration")
   end
@@ -27,12 +27,12 @@ class RestrictedNats
 
   private
 
-  def write_permissions(binary)
+  def write_permissions(&granted)
     File.write("#{@folder}/fairlead.yaml", JSON.generate(nats: { url: "nats://127.0.0.1:1" }, queues: [{ name: "default" }])) # nothing connects
     lists = [[], ["--setup"]].map do |flags|
-      JSON.parse(Program.new(binary, "permissions", "--config", "#{@folder}/fairlead.yaml", "-o", "json", *flags).finish)
+      JSON.parse(Program.new(Agent::BINARY, "permissions", "--config", "#{@folder}/fairlead.yaml", "-o", "json", *flags).finish)
     end
-    permissions = { publish: "pub", subscribe: "sub" }.transform_values { |name| lists.flat_map { |list| list.dig(name, "allow") }.uniq }
+    permissions = { publish: "pub", subscribe: "sub" }.transform_values { |name| lists.flat_map { |list| list.dig(name, "allow") }.uniq.select(&granted) }
     users = [{ user: "agent", password: "secret", permissions: }]
     File.write("#{@folder}/nats.conf", JSON.generate(listen: "127.0.0.1:-1", jetstream: { store_dir: @folder }, authorization: { users: }))
   end

@@ -13,8 +13,6 @@ module Fairlead
       PROGRESS = %w[continuation cursor_position].freeze
       # What giving way must not change: it is neither an attempt nor an enqueue.
       UNCHANGED = %w[executions exception_executions enqueued_at scheduled_at provider_job_id].freeze
-      # The codes of a queue or an agent that stores no steps.
-      NO_STEPS = %w[needs_steps not_found].freeze
 
       def self.continuable?(job) = defined?(::ActiveJob::Continuable) && job.is_a?(::ActiveJob::Continuable)
       def self.iterating?(job) = defined?(::JobIteration::Iteration) && job.is_a?(::JobIteration::Iteration)
@@ -57,7 +55,7 @@ module Fairlead
       private
 
       def possible? = @message.step_run && (@message.give_way_at || PROGRESS.any? { |key| @payload.key?(key) })
-      def steps_off?(error) = !@message.give_way_at && NO_STEPS.include?(error.code)
+      def steps_off?(error) = !@message.give_way_at && error.code == "needs_steps"
       def ran_before? = @message.attempt > 1 || @message.snoozes.positive? || @message.dead_retry?
 
       def last_number

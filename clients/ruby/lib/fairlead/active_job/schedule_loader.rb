@@ -94,9 +94,7 @@ module Fairlead
           !@unusable.include?(schedule.name) && @pending.none? { |task| task.name == schedule.name }
       end
 
-      def cause(error)
-        error.code == "not_found" ? "the agent is older than 0.5.0; upgrade it" : error.detail.delete_suffix(".")
-      end
+      def cause(error) = error.detail.delete_suffix(".")
 
       def warn_once(text)
         Fairlead.logger.warn(text) unless @warned.key?(text)

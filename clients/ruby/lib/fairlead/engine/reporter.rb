@@ -36,7 +36,7 @@ module Fairlead
       def post(session, what)
         @connection.call("POST", "/v1/session/#{session}/#{what}")
       rescue Error
-        nil # an older agent has no such call, and an absent one has no session
+        nil # an absent agent has no session
       end
     end
   end

@@ -3,11 +3,9 @@
 require_relative "support/agent"
 require_relative "support/restricted_nats"
 
-# The gem of 0.4.0 read neither recurring.yml nor limits_concurrency. After an upgrade, a task that cannot be scheduled yet gets a warning,
-# and a limit that cannot be enforced raises.
-class UpgradeTest < Minitest::Test
+# A recurring task that cannot be scheduled yet gets a warning, and a limit that cannot be enforced raises.
+class UnmetSettingsTest < Minitest::Test
   parallelize_me!
-  OLD_AGENT = ENV.fetch("FAIRLEAD_BINARY_0_4")
   ALLOWED = { limits: { max_schedules_per_key: 10 } }.freeze
   SOLID_QUEUE = %(require "#{__dir__}/support/solid_queue"\n).freeze
   TICK = "tick: {class: SayJob, args: [tick], schedule: every second}\n"
@@ -56,23 +54,15 @@ class UpgradeTest < Minitest::Test
     assert_equal 1, worker.await_output("said tick").stop.scan("not scheduled yet").size
   end
 
-  def test_schedules_are_loaded_once_the_agent_is_upgraded
-    @agent = Agent.new(OLD_AGENT, default: {})
-    write(recurring: TICK)
-    worker = serving(/WARN .*not scheduled yet: tick.*older than 0.5.0/)
-    @agent.upgrade(default: ALLOWED)
-    worker.await_output("said tick").stop
-  end
-
   def test_schedules_are_loaded_once_nats_permits_them
-    nats = RestrictedNats.new(ENV.fetch("NATS_SERVER_OLDEST") { skip "it needs NATS_SERVER_OLDEST" }, OLD_AGENT)
-    @agent = Agent.new(Agent::BINARY, nats.settings, default: ALLOWED)
+    nats = RestrictedNats.new(ENV.fetch("NATS_SERVER_OLDEST") { skip "it needs NATS_SERVER_OLDEST" })
+    @agent = Agent.new(nats.settings, default: ALLOWED)
     write(recurring: TICK)
     runner("SayJob.perform_later('hello')")
     worker = start.await_output("said hello").await_output("not scheduled yet: tick")
 
     assert_match(/not scheduled yet: tick.*permission/i, worker.output)
-    nats.grant(Agent::BINARY)
+    nats.grant_schedules
     worker.await_output("said tick").stop
   ensure
     nats&.kill
@@ -140,9 +130,9 @@ class UpgradeTest < Minitest::Test
   def test_a_lock_of_solid_queue_that_the_agent_refuses_raises
     write(app: "#{APP}#{SOLID_QUEUE}SayJob.limits_concurrency key: :one")
     without_locks = [{ fair_share: true, ordered_keys: true }, { single_active_consumer: true }]
-    [[OLD_AGENT, {}], *[Agent::BINARY].product(without_locks)].each do |binary, queue|
+    without_locks.each do |queue|
       @agent&.kill
-      @agent = Agent.new(binary, default: queue)
+      @agent = Agent.new(default: queue)
       ["SayJob.perform_later('a')", "ActiveJob.perform_all_later(SayJob.new('b'), SayJob.new('c'))"].each do |code|
         assert_match(/\block.*\(Fairlead::Error\)/, runner(code, 1))
       end
