@@ -214,23 +214,23 @@ tests:
   - name: FairleadQueueStuck
     interval: 1m
     input_series:
-      - {series: 'fairlead_waiting_messages{job="fairlead",instance="a:9464",queue="stuck",priority="0"}', values: '7x60'}
+      - {series: 'fairlead_runnable_messages{job="fairlead",instance="a:9464",queue="stuck",priority="0"}', values: '7x60'}
       - {series: 'fairlead_in_flight_messages{job="fairlead",instance="a:9464",queue="stuck",priority="0"}', values: '0x60'}
       - {series: 'fairlead_delivered_total{job="fairlead",instance="a:9464",queue="stuck",priority="0"}', values: '9x60'}
       - {series: 'fairlead_paused{job="fairlead",instance="a:9464",queue="stuck"}', values: '0x60'}
-      - {series: 'fairlead_waiting_messages{job="fairlead",instance="a:9464",queue="paused",priority="0"}', values: '7x60'}
+      - {series: 'fairlead_runnable_messages{job="fairlead",instance="a:9464",queue="paused",priority="0"}', values: '7x60'}
       - {series: 'fairlead_in_flight_messages{job="fairlead",instance="a:9464",queue="paused",priority="0"}', values: '0x60'}
       - {series: 'fairlead_delivered_total{job="fairlead",instance="a:9464",queue="paused",priority="0"}', values: '9x60'}
       - {series: 'fairlead_paused{job="fairlead",instance="a:9464",queue="paused"}', values: '1x60'}
-      - {series: 'fairlead_waiting_messages{job="fairlead",instance="a:9464",queue="slow",priority="0"}', values: '7x60'}
+      - {series: 'fairlead_runnable_messages{job="fairlead",instance="a:9464",queue="slow",priority="0"}', values: '7x60'}
       - {series: 'fairlead_in_flight_messages{job="fairlead",instance="a:9464",queue="slow",priority="0"}', values: '1x60'}
       - {series: 'fairlead_delivered_total{job="fairlead",instance="a:9464",queue="slow",priority="0"}', values: '9x60'}
       - {series: 'fairlead_paused{job="fairlead",instance="a:9464",queue="slow"}', values: '0x60'}
-      - {series: 'fairlead_waiting_messages{job="fairlead",instance="a:9464",queue="idle",priority="0"}', values: '0x60'}
+      - {series: 'fairlead_runnable_messages{job="fairlead",instance="a:9464",queue="idle",priority="0"}', values: '0x60'}
       - {series: 'fairlead_in_flight_messages{job="fairlead",instance="a:9464",queue="idle",priority="0"}', values: '0x60'}
       - {series: 'fairlead_delivered_total{job="fairlead",instance="a:9464",queue="idle",priority="0"}', values: '9x60'}
       - {series: 'fairlead_paused{job="fairlead",instance="a:9464",queue="idle"}', values: '0x60'}
-      - {series: 'fairlead_waiting_messages{job="fairlead",instance="a:9464",queue="busy",priority="0"}', values: '7x60'}
+      - {series: 'fairlead_runnable_messages{job="fairlead",instance="a:9464",queue="busy",priority="0"}', values: '7x60'}
       - {series: 'fairlead_in_flight_messages{job="fairlead",instance="a:9464",queue="busy",priority="0"}', values: '0x60'}
       - {series: 'fairlead_delivered_total{job="fairlead",instance="a:9464",queue="busy",priority="0"}', values: '0+1x60'}
       - {series: 'fairlead_paused{job="fairlead",instance="a:9464",queue="busy"}', values: '0x60'}
@@ -240,15 +240,15 @@ tests:
         alertname: FairleadQueueStuck
         exp_alerts:
           - {exp_labels: {severity: "critical", job: "fairlead", queue: "stuck"}, exp_annotations: {summary: '7 jobs wait in queue stuck, and none is running', runbook_url: 'https://github.com/fairlead/fairlead/blob/main/docs/operations.md#fairleadqueuestuck'}}
-  - name: FairleadQueueStuck goes by what could run, also beside older agents
+  - name: FairleadQueueStuck goes by what could run
     interval: 1m
     input_series:
       - {series: 'fairlead_waiting_messages{job="fairlead",instance="a:9464",queue="held",priority="0"}', values: '7x60'}
-      - {series: 'fairlead_waiting_messages{job="fairlead",instance="old:9464",queue="held",priority="0"}', values: '7x60'}
+      - {series: 'fairlead_waiting_messages{job="fairlead",instance="b:9464",queue="held",priority="0"}', values: '7x60'}
       - {series: 'fairlead_runnable_messages{job="fairlead",instance="a:9464",queue="held",priority="0"}', values: '0x60'}
       - {series: 'fairlead_in_flight_messages{job="fairlead",instance="a:9464",queue="held",priority="0"}', values: '0x60'}
       - {series: 'fairlead_waiting_messages{job="fairlead",instance="a:9464",queue="unserved",priority="0"}', values: '7x60'}
-      - {series: 'fairlead_waiting_messages{job="fairlead",instance="old:9464",queue="unserved",priority="0"}', values: '7x60'}
+      - {series: 'fairlead_waiting_messages{job="fairlead",instance="b:9464",queue="unserved",priority="0"}', values: '7x60'}
       - {series: 'fairlead_runnable_messages{job="fairlead",instance="a:9464",queue="unserved",priority="0"}', values: '3x60'}
       - {series: 'fairlead_in_flight_messages{job="fairlead",instance="a:9464",queue="unserved",priority="0"}', values: '0x60'}
       - {series: 'fairlead_delivered_total{job="fairlead",instance="a:9464",queue="held",priority="0"}', values: '9x60'}
@@ -264,7 +264,7 @@ tests:
       - {series: 'fairlead_queue_problem{job="fairlead",instance="a:9464",queue="new",reason="not_set_up"}', values: '1x60'}
       - {series: 'fairlead_queue_problem{job="fairlead",instance="a:9464",queue="new",reason="store_full"}', values: '1x60'}
       - {series: 'fairlead_paused{job="fairlead",instance="a:9464",queue="new"}', values: '0x60'}
-      - {series: 'fairlead_paused{job="fairlead",instance="old:9464",queue="old"}', values: '0x60'}
+      - {series: 'fairlead_paused{job="fairlead",instance="b:9464",queue="silent"}', values: '0x60'}
       - {series: 'fairlead_paused{job="fairlead",instance="a:9464",queue="failover"}', values: '0x60'}
       - {series: 'fairlead_waiting_messages{job="fairlead",instance="a:9464",queue="failover",priority="0"}', values: '0x60'}
       - {series: 'fairlead_queue_problem{job="fairlead",instance="a:9464",queue="failover",reason="no_leader"}', values: '_x24 1 1'}
@@ -274,7 +274,7 @@ tests:
         alertname: FairleadQueueCannotServe
         exp_alerts:
           - {exp_labels: {severity: "critical", job: "fairlead", queue: "new", reason: "not_set_up"}, exp_annotations: {summary: 'Queue new cannot serve, not_set_up', runbook_url: 'https://github.com/fairlead/fairlead/blob/main/docs/operations.md#fairleadqueuecannotserve'}}
-          - {exp_labels: {severity: "critical", job: "fairlead", queue: "old", reason: "no_leader"}, exp_annotations: {summary: 'Queue old cannot serve, no_leader', runbook_url: 'https://github.com/fairlead/fairlead/blob/main/docs/operations.md#fairleadqueuecannotserve'}}
+          - {exp_labels: {severity: "critical", job: "fairlead", queue: "silent", reason: "no_leader"}, exp_annotations: {summary: 'Queue silent cannot serve, no_leader', runbook_url: 'https://github.com/fairlead/fairlead/blob/main/docs/operations.md#fairleadqueuecannotserve'}}
   - name: FairleadNATSFull
     interval: 1m
     input_series:
@@ -684,12 +684,12 @@ tests:
     input_series:
       - {series: 'fairlead_lease_state{job="fairlead",instance="a:9464",capsule="main",queue="one",state="holder"}', values: '0x60'}
       - {series: 'fairlead_lease_state{job="fairlead",instance="a:9464",capsule="main",queue="one",state="idle"}', values: '1x60'}
-      - {series: 'fairlead_waiting_messages{job="fairlead",instance="a:9464",queue="one",priority="0"}', values: '5x60'}
+      - {series: 'fairlead_runnable_messages{job="fairlead",instance="a:9464",queue="one",priority="0"}', values: '5x60'}
       - {series: 'fairlead_lease_state{job="fairlead",instance="a:9464",capsule="main",queue="empty",state="holder"}', values: '0x60'}
-      - {series: 'fairlead_waiting_messages{job="fairlead",instance="a:9464",queue="empty",priority="0"}', values: '0x60'}
+      - {series: 'fairlead_runnable_messages{job="fairlead",instance="a:9464",queue="empty",priority="0"}', values: '0x60'}
       - {series: 'fairlead_lease_state{job="fairlead",instance="a:9464",capsule="main",queue="held",state="handing_over"}', values: '1x60'}
       - {series: 'fairlead_lease_state{job="fairlead",instance="a:9464",capsule="main",queue="held",state="holder"}', values: '0x60'}
-      - {series: 'fairlead_waiting_messages{job="fairlead",instance="a:9464",queue="held",priority="0"}', values: '5x60'}
+      - {series: 'fairlead_runnable_messages{job="fairlead",instance="a:9464",queue="held",priority="0"}', values: '5x60'}
     alert_rule_test:
       - {eval_time: 1m, alertname: FairleadNoActiveConsumer, exp_alerts: []}
       - eval_time: 5m

@@ -85,7 +85,7 @@ groups:
   - name: fairlead-queues
     rules:
       - alert: FairleadQueueCannotServe
-        # The range bridges gaps between retries. Older agents give no reason: they know the queue, but have no figures for it.
+        # The range bridges gaps between retries. A queue that agents know but have no figures for counts as without a leader.
         expr: |
           max by (job, namespace, queue, reason) (max_over_time(fairlead_queue_problem{reason!="store_full"}[1m])) > 0
           or on (job, namespace, queue) label_replace(
@@ -115,12 +115,8 @@ groups:
           runbook_url: https://github.com/fairlead/fairlead/blob/main/docs/operations.md#fairleadreplicaunhealthy
       - alert: FairleadQueueStuck
         # Nothing is taken: apps that are only slow have something in flight. Paused and capped jobs are not runnable.
-        # Older agents export only what waits.
         expr: |
-          (
-            max by (job, namespace, queue) (sum by (job, namespace, instance, queue) (fairlead_runnable_messages))
-            or max by (job, namespace, queue) (sum by (job, namespace, instance, queue) (fairlead_waiting_messages))
-          ) > 0
+          max by (job, namespace, queue) (sum by (job, namespace, instance, queue) (fairlead_runnable_messages)) > 0
           and max by (job, namespace, queue) (sum by (job, namespace, instance, queue) (fairlead_in_flight_messages)) == 0
           unless sum by (job, namespace, queue) (increase(fairlead_delivered_total[10m])) > 0
           unless max by (job, namespace, queue) (fairlead_paused) == 1
@@ -371,10 +367,7 @@ groups:
       - alert: FairleadNoActiveConsumer
         expr: |
           max by (job, namespace, queue) (fairlead_lease_state{state=~"holder|handing_over"}) == 0
-          and (
-            max by (job, namespace, queue) (sum by (job, namespace, instance, queue) (fairlead_runnable_messages))
-            or max by (job, namespace, queue) (sum by (job, namespace, instance, queue) (fairlead_waiting_messages))
-          ) > 0
+          and max by (job, namespace, queue) (sum by (job, namespace, instance, queue) (fairlead_runnable_messages)) > 0
           unless max by (job, namespace, queue) (fairlead_paused) == 1
         for: 2m
         labels: {severity: critical}

@@ -16,15 +16,13 @@ spec:
       metadata:
         serverAddress: {{ required "autoscaling.prometheus: say where Prometheus is" .prometheus }}
         # Each agent tells of the whole queue: the largest answer of each level counts, not their sum.
-        # Older agents export no runnable count, so what waits in queues that are not paused stands in for it.
         # Between two starts under a rate nothing is runnable, so a backlog behind a rate counts as one job and keeps a worker.
         # The same goes for a tenant that is slowed at its share of storage.
         # The last line counts each queue without figures as one job: unknown is not empty.
         query: >-
           sum(max by (queue, priority) (fairlead_in_flight_messages{{ $which }}))
           + (sum(
-          (max by (queue, priority) (fairlead_runnable_messages{{ $which }})
-          or max by (queue, priority) (fairlead_waiting_messages{{ $which }}))
+          max by (queue, priority) (fairlead_runnable_messages{{ $which }})
           unless on (queue) (fairlead_paused{{ $which }} == 1 unless ignoring (queue) fairlead_broker_connected == 0)
           ) or vector(0))
           + (count(

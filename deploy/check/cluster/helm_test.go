@@ -53,11 +53,6 @@ func installUpgradeRollBack(s sandbox) {
 func upgradeReleased(s sandbox) {
 	old := s.releasedSource() + "/deploy/chart"
 	s.helm("install", "orders", old, "-n", "shop", "--create-namespace", "-f", s.path("values.yaml"))
-	// The negative control: the released chart cannot change its image.
-	out, err := s.command("helm", "upgrade", "orders", old, "-n", "shop", "--reuse-values", "--set", "image.tag=two").CombinedOutput()
-	if err == nil || !strings.Contains(string(out), "immutable") {
-		s.Fatalf("the API server did not refuse a changed Job: %v\n%s", err, out)
-	}
 	s.helm("upgrade", "orders", chart, "-n", "shop", "--reuse-values", "--set", "image.tag=two")
 	s.wantImage("shop", "two")
 	s.helm("rollback", "orders", "1", "-n", "shop")

@@ -15,7 +15,7 @@ import (
 const (
 	root     = "../../.."
 	chart    = root + "/deploy/chart"
-	released = "e89be54"
+	released = "402e2d92"
 	patience = 4 * time.Minute
 	logTail  = 2000 // bytes
 )

@@ -35,13 +35,13 @@ func scalingQuery(t *testing.T, values ...string) string {
 func TestWorkersAreScaledByWhatThereIsToDo(t *testing.T) {
 	var series memory
 	for name, values := range map[string]string{
-		`fairlead_waiting_messages{namespace="shop", queue="orders", priority="0", pod="exporter"}`:    "3 0",
-		`fairlead_waiting_messages{namespace="shop", queue="orders", priority="2", pod="exporter"}`:    "40 0",
+		`fairlead_runnable_messages{namespace="shop", queue="orders", priority="0", pod="exporter"}`:    "3 0",
+		`fairlead_runnable_messages{namespace="shop", queue="orders", priority="2", pod="exporter"}`:    "40 0",
 		`fairlead_in_flight_messages{namespace="shop", queue="orders", priority="0", pod="exporter"}`:  "2 0",
-		`fairlead_waiting_messages{namespace="shop", queue="orders", priority="0", pod="worker"}`:      "3 0",
+		`fairlead_runnable_messages{namespace="shop", queue="orders", priority="0", pod="worker"}`:      "3 0",
 		`fairlead_in_flight_messages{namespace="shop", queue="orders", priority="0", pod="worker"}`:    "2 0",
-		`fairlead_waiting_messages{namespace="staging", queue="orders", priority="0", pod="exporter"}`: "500 500",
-		`fairlead_waiting_messages{namespace="shop", queue="mails", priority="0", pod="exporter"}`:     "500 500",
+		`fairlead_runnable_messages{namespace="staging", queue="orders", priority="0", pod="exporter"}`: "500 500",
+		`fairlead_runnable_messages{namespace="shop", queue="mails", priority="0", pod="exporter"}`:     "500 500",
 	} {
 		series.add(t, name, values, time.Minute)
 	}

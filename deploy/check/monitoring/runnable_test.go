@@ -11,14 +11,12 @@ func TestScalingCountsOnlyWhatCouldRun(t *testing.T) {
 	query := scalingQuery(t, "config: {queues: [{name: a}, {name: b}]}")
 	const idleB = "; in_flight_messages b new 0; runnable_messages b new 0"
 	for name, test := range map[string]struct{ series, want string }{ // metric, queue, pod, value, reason if any
-		"capped":            {"waiting_messages a old 90; runnable_messages a new 1; in_flight_messages a new 2" + idleB, "[3]"},
+		"capped":            {"waiting_messages a new 90; runnable_messages a new 1; in_flight_messages a new 2" + idleB, "[3]"},
 		"behind a rate":     {"held_back_messages a new 90 rate; runnable_messages a new 0; in_flight_messages a new 0" + idleB, "[1]"},
 		"at a share":        {"held_back_messages a new 90 storage; runnable_messages a new 0; in_flight_messages a new 0" + idleB, "[1]"},
 		"rate, paused":      {"held_back_messages a new 90 rate; paused a new 1; in_flight_messages a new 0" + idleB, "[0]"},
 		"a paused kind":     {"held_back_messages a new 90 paused; runnable_messages a new 0; in_flight_messages a new 0" + idleB, "[0]"},
 		"snoozed":           {"held_back_messages a new 90 snoozed; held_back_messages a new 0 rate; in_flight_messages a new 0" + idleB, "[0]"},
-		"only old agents":   {"waiting_messages a old 90; in_flight_messages a old 2" + idleB, "[92]"},
-		"paused, old agent": {"waiting_messages a old 90; in_flight_messages a old 2; paused a old 1" + idleB, "[2]"},
 		"one has no leader": {"paused a new 0" + idleB, "[1]"},
 		"none has a leader": {"paused a new 0; paused b new 0", "[]"},
 	} {
