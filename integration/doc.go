@@ -10,7 +10,7 @@
 //     checker, the torture run and the soak.
 //   - scale tests and measures costs under load.
 //   - manual runs the documentation and the examples.
-//   - upgrade runs the current code together with earlier releases.
+//   - upgrade opens the stores of every release, and runs the current code together with the previous one.
 //
 // go test ./integration/... builds the binary and the server once, and runs the quick tests: those of manual, and the few in
 // behaviour/essentials_test.go. All other tests need -tags long. Three variables add more, and the first two fail without the tag:

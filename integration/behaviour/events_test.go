@@ -196,7 +196,7 @@ func TestEventsThatTheSizeLimitDropsAreReported(t *testing.T) {
 	})
 }
 
-// An older agent removes the source, because it does not know subscribe.
+// Somebody updates the stream without its source.
 func TestASubscriptionThatWasRemovedUnderneathContinues(t *testing.T) {
 	harness.Virtually(t, func(t *testing.T) {
 		server := harness.StartNATS(t)

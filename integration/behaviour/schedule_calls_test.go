@@ -80,7 +80,7 @@ func TestTheJobsOfSchedulesShareALock(t *testing.T) {
 		_, fleet := harness.StartAgents(t, strings.Replace(harness.ScheduledQueue, "schedules: [", "schedules: ["+inFile, 1), 1)
 		a := fleet[0]
 		set := a.SetSchedule("globex", "call", "", api.HeaderEvery, "1s", api.HeaderLock, "crm%20100%25", api.HeaderLockLimit, "2.0")
-		harness.Equal(t, "the stored limit, which older leaders must read", set.Options["fairlead-lock-limit"], "2")
+		harness.Equal(t, "the stored limit, which a leader of 1.3.0 must read", set.Options["fairlead-lock-limit"], "2")
 		a.AwaitTick("globex", "call", time.Now().Add(3*time.Second))
 		held := a.App("main").Hold(2)
 		a.App("main").WantEmpty()

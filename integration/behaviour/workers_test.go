@@ -27,7 +27,7 @@ func TestEachWorkerHasItsOwnCounts(t *testing.T) {
 	harness.Virtually(t, func(t *testing.T) {
 		_, fleet := harness.StartAgents(t, harness.ScheduledQueue, 2)
 		a := fleet[1]
-		a.Session() // an idle worker with an older client
+		a.Session() // an idle worker that names no process
 		session, err := harness.ClientOf(a.Socket).Session(t.Context())
 		if err != nil {
 			t.Fatal(err)

@@ -95,7 +95,11 @@ func (r *reader) runInEachLanguage(at string, b block, printed *string) bool {
 	if _, err := exec.LookPath("esbuild"); err != nil {
 		harness.SkipUnlessCI(r.t, "esbuild is missing: run .ci/hosts")
 	}
-	for i, language := range exampleLanguages {
+	languages := exampleLanguages
+	if r.page.OnlyGo {
+		languages = []string{"go"}
+	}
+	for i, language := range languages {
 		out, err := r.shell.Run(block{Text: "language=" + language + "\n" + beforeEachLanguage + b.Text + afterEachLanguage})
 		if err != nil {
 			r.t.Errorf("%s, in %s: %v\nof\n%s", at, language, err, b.Text)
@@ -104,7 +108,7 @@ func (r *reader) runInEachLanguage(at string, b block, printed *string) bool {
 		if i == 0 {
 			*printed = out
 		} else if out != *printed {
-			r.t.Errorf("%s: %s prints %q, but %s prints %q", at, language, out, exampleLanguages[0], *printed)
+			r.t.Errorf("%s: %s prints %q, but %s prints %q", at, language, out, languages[0], *printed)
 		}
 	}
 	return true

@@ -50,6 +50,7 @@ type page struct {
 	Name   string
 	Given  []string // what it asks for with a given directive
 	PerTab bool     // it is read once for each language of its tabs
+	OnlyGo bool     // its examples run in no other language
 	Blocks []block
 }
 

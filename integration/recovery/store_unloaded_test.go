@@ -136,7 +136,7 @@ func TestAStreamThatHeldNothingToKeepIsCreatedAgain(t *testing.T) {
 	}
 }
 
-// Earlier releases listed no right to purge, or to read the journal, for the identity that runs setup.
+// The identity that runs setup may lack the rights to purge, and to read the journal.
 func TestSetupCreatesStreamsWithoutTheRightsOfItsPrecautions(t *testing.T) {
 	harness.Slow(t)
 	harness.Parallel(t)

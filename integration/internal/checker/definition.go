@@ -125,7 +125,7 @@ func (d definition) fitsWithoutEviction() int {
 // storage.
 func (d definition) keepsSpareSlots() bool { return d.sharesStorage }
 
-// startsSlowly reports whether the queue sets fair_share.slow_start. Those without a history stand for a file of 0.9.0.
+// startsSlowly reports whether the queue sets fair_share.slow_start. Those without a history have only spare_slots.
 func (d definition) startsSlowly() bool { return d.keepsSpareSlots() && d.history }
 
 // isBounded reports whether the queue has a size limit, and can therefore be full.

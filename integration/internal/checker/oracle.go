@@ -223,7 +223,7 @@ func (j *job) storedSpan() span {
 
 // before reports whether j was certainly stored before the other job. The lines of a batch can overtake each other. Two
 // lines with the same id keep their order if either is marked as exclusive. They also keep it if the later line
-// replaces, even in older releases.
+// replaces.
 func (j *job) before(other *job) bool {
 	published := j.certain && other.certain && j.parent == nil && other.parent == nil
 	if published && j.publish.request == other.publish.request && j.sharesID(other) {

@@ -23,9 +23,15 @@ type Pool struct {
 // StartPool starts n agents with the same configuration.
 func StartPool(t *testing.T, server *NATSServer, n int, yaml string) *Pool {
 	t.Helper()
+	return StartPoolOf(t, server, n, yaml, "")
+}
+
+// StartPoolOf is like StartPool, with another binary than the one under test.
+func StartPoolOf(t *testing.T, server *NATSServer, n int, yaml, binary string) *Pool {
+	t.Helper()
 	p := &Pool{t: t}
 	for i := range n {
-		s := Settings{ID: fmt.Sprint("agent", i), NATS: server.URL, YAML: yaml, Dir: TempDir(t)}
+		s := Settings{ID: fmt.Sprint("agent", i), NATS: server.URL, YAML: yaml, Dir: TempDir(t), Binary: binary}
 		p.Settings, p.Agents = append(p.Settings, s), append(p.Agents, StartAgent(t, s))
 	}
 	return p

@@ -1,6 +1,6 @@
 // Command steps works on the queue "q" with two steps and a sleep between them: steps NAME.
 // Each step prints its own name, and returns NAME. The worker named "first" then rejects the job, and any other finishes it.
-// This file uses only the API of 0.6.0, because it is also built against that.
+// It is also built against the client of the previous release.
 package main
 
 import (
