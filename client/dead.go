@@ -38,7 +38,7 @@ func (c *Client) DeadSummary(ctx context.Context, queue string, q api.DeadQuery)
 }
 
 // encodeDeadQuery returns the fields of q that are set as a URL query, except Contains. Agents refuse unknown parameters
-// and fields, so an older agent cannot silently ignore a newer filter.
+// and fields, so an agent of 1.3.0 cannot silently ignore a newer filter.
 func encodeDeadQuery(q api.DeadQuery) string {
 	return encodeJobQuery(api.JobQuery{
 		ID: q.ID, Key: q.Key, Kind: q.Kind, Since: q.Since, Until: q.Until, Reason: q.Reason, Error: q.Error, Group: q.Group, Max: q.Max, After: q.After,

@@ -15,7 +15,7 @@ func TestANewFilterChangesNothingUnderAnOlderAgent(t *testing.T) {
 	harness.Slow(t)
 	harness.Parallel(t)
 	s := harness.Settings{NATS: harness.StartNATS(t).URL, YAML: "queues: [{name: q, history: {max_payload: 1KiB}}]\n"}
-	s.Binary = harness.ReleasedAgent(t, harness.WithReruns)
+	s.Binary = harness.ReleasedAgent(t, harness.PreviousRelease)
 	older := harness.StartAgent(t, s)
 	for _, result := range []api.Result{api.Ack, api.Reject} {
 		older.Publish("q", "order 17")

@@ -13,6 +13,4 @@ const (
 	Horizon = 3654 * 24 * time.Hour
 	// HorizonText is how messages name Horizon.
 	HorizonText = "ten years (3654d)"
-	// OlderHorizon is the limit of agents up to 0.8.0 for all of these but the TTL.
-	OlderHorizon = 365 * 24 * time.Hour
 )
