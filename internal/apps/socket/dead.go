@@ -57,7 +57,7 @@ func (x *exchange) parseDeadSeq() (uint64, error) {
 }
 
 // handlePurgeDead deletes the dead letters that match the request's filters. If the request selects a whole queue or a
-// whole tenant, they are deleted in one operation instead of one by one.
+// whole tenant, they are deleted in one operation, without being listed.
 func (x *exchange) handlePurgeDead() (any, error) {
 	q, err := x.query.deadQuery(0)
 	if err == nil {

@@ -63,6 +63,7 @@ type Letter struct {
 	// of the job's own header. Set it before calling Retry.
 	StepsOf string
 
+	subject      string
 	class, token string // the priority and tenant tokens of the job's subject
 	header       nats.Header
 	data         []byte // as stored
@@ -71,7 +72,7 @@ type Letter struct {
 // parse converts a message from the dead-letter stream into a Letter, without decoding the payload. ok is false if the
 // message is not a valid dead letter, as when another client has published to these subjects.
 func (l *Letters) parse(queue string, s *wire.Stored) (d *Letter, ok bool) {
-	d = &Letter{Position: s.Seq, header: s.Header, data: s.Data}
+	d = &Letter{Position: s.Seq, subject: s.Subject, header: s.Header, data: s.Data}
 	parts := strings.Split(strings.TrimPrefix(s.Subject, l.Names.DeadPrefix(queue)), ".")
 	if len(parts) != 3 {
 		return nil, false

@@ -4,15 +4,12 @@ import (
 	"cmp"
 	"context"
 	"math"
-	"sync/atomic"
-
-	"golang.org/x/sync/errgroup"
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/internal/nats/deadletters"
 )
 
-// Purge deletes the dead letters that match q individually, the oldest first. If q.Max is set, it stops after that many
+// Purge deletes the dead letters that match q, a page at a time and the oldest first. If q.Max is set, it stops after that many
 // and returns a cursor for the rest. The result is never nil, and counts the deleted letters even after an error.
 func (s *Service) Purge(ctx context.Context, q api.DeadQuery) (*api.DeadPurged, error) {
 	result := new(api.DeadPurged)
@@ -30,7 +27,7 @@ func (s *Service) Purge(ctx context.Context, q api.DeadQuery) (*api.DeadPurged, 
 		if err != nil {
 			return result, s.BrokerError(err)
 		}
-		deleted, err := s.deleteAll(ctx, page)
+		deleted, err := s.Broker.Dead.DropAll(ctx, s.Queue.Name, page, s.AwaitBackups)
 		result.Purged += deleted
 		if err != nil || len(page) < limit {
 			return result, s.BrokerError(err)
@@ -42,27 +39,4 @@ func (s *Service) Purge(ctx context.Context, q api.DeadQuery) (*api.DeadPurged, 
 		result.Next = formatCursor(from)
 	}
 	return result, nil
-}
-
-// deleteAll deletes the dead letters in page concurrently, and returns how many of them still existed. It starts no
-// further delete after an error.
-func (s *Service) deleteAll(ctx context.Context, page []*deadletters.Letter) (uint64, error) {
-	var deleted atomic.Uint64
-	deletes, stopped := errgroup.WithContext(ctx)
-	deletes.SetLimit(batchSize)
-	for _, d := range page {
-		s.AwaitBackups(ctx)
-		deletes.Go(func() error {
-			if err := stopped.Err(); err != nil {
-				return err
-			}
-			removed, err := s.Broker.Dead.DropAt(ctx, s.Queue.Name, d.Position)
-			if removed {
-				deleted.Add(1)
-			}
-			return err
-		})
-	}
-	err := deletes.Wait()
-	return deleted.Load(), err
 }

@@ -19,7 +19,7 @@ const (
 	cursorFormat = "d%xz"
 	// pageSize is how many dead letters a retry or a purge lists at a time.
 	pageSize = 500
-	// batchSize is how many dead letters are read or deleted at the same time.
+	// batchSize is how many dead letters are read at the same time.
 	batchSize = 16
 )
 
