@@ -234,3 +234,21 @@ func TestATokenTellsItsRepeatFromAnotherJobThatHoldsTheID(t *testing.T) {
 		harness.Equal(t, "the first, its repeat and another", send("a")+" "+send("a")+" "+send("b"), "false true not_rerunnable")
 	})
 }
+
+// Jobs that end one by one have a batch of the history each, and a search streams those.
+func TestASearchInManyBatchesMissesAndRepeatsNothing(t *testing.T) {
+	harness.Virtually(t, func(t *testing.T) {
+		p := harness.StartPool(t, harness.StartNATS(t), 1, strings.Replace(keptPayloads, "2KiB", "20KiB", 1))
+		a := p.At(p.Leader())
+		for i := range 150 { // more than one request fetches
+			payload := harness.Padded(fmt.Sprint("order ", i%60, "."), 10_000)
+			if i%50 == 1 {
+				payload = harness.Padded(payload, 30_000)
+			}
+			publishAndAck(a, payload, api.HeaderID, fmt.Sprint(i))
+		}
+		for _, size := range []int{1, 100} {
+			harness.Equal(t, fmt.Sprint("pages of ", size), searchJobs(t, a, api.JobQuery{Contains: "order 0.", Max: size}), "[120 60 0] 3")
+		}
+	})
+}

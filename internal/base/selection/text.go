@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+	"unicode"
 	"unicode/utf16"
 	"unicode/utf8"
 
@@ -95,15 +96,30 @@ func looksLikeJSON(data []byte) bool {
 	return len(data) > 0 && strings.IndexByte(`{["`, data[0]) >= 0
 }
 
-// fold returns a copy of text in which the spellings that differ only in case are equal.
+// fold returns a copy of text in which the spellings that differ only in case are equal. It keeps invalid UTF-8. For
+// text that is mostly ASCII, it is several times as fast as bytes.ToLower.
 func fold(text []byte) []byte {
-	text = bytes.ToLower(text)
-	for _, pair := range [...][2]string{{"ß", "ss"}, {"ς", "σ"}} { // each pair has one upper case
-		if bytes.Contains(text, []byte(pair[0])) {
-			text = bytes.ReplaceAll(text, []byte(pair[0]), []byte(pair[1]))
+	folded := make([]byte, 0, len(text))
+	for i := 0; i < len(text); {
+		if c := text[i]; c < utf8.RuneSelf {
+			if c-'A' <= 'Z'-'A' {
+				c += 'a' - 'A'
+			}
+			folded, i = append(folded, c), i+1
+			continue
 		}
+		r, size := utf8.DecodeRune(text[i:])
+		switch r = unicode.ToLower(unicode.ToUpper(r)); {
+		case size == 1:
+			folded = append(folded, text[i])
+		case r == 'ß':
+			folded = append(folded, "ss"...)
+		default:
+			folded = utf8.AppendRune(folded, r)
+		}
+		i += size
 	}
-	return text
+	return folded
 }
 
 // unescape replaces JSON's escapes, and leaves everything else. Unlike a decoder, it keeps the punctuation, so a search

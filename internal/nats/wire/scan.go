@@ -50,8 +50,12 @@ func (w *Wire) ScanAtLeader(ctx context.Context, stream string, from jetstream.C
 // createScanConsumer creates a temporary consumer that delivers only headers. It takes the start position and the
 // subject filter from the given configuration.
 func (w *Wire) createScanConsumer(ctx context.Context, stream string, from jetstream.ConsumerConfig) (jetstream.Consumer, error) {
-	from.Description = "Fairlead reads headers"
-	from.AckPolicy, from.HeadersOnly, from.MemoryStorage, from.Replicas = jetstream.AckNonePolicy, true, true, 1
+	from.Description, from.HeadersOnly = "Fairlead reads headers", true
+	return w.createTemporaryConsumer(ctx, stream, from)
+}
+
+func (w *Wire) createTemporaryConsumer(ctx context.Context, stream string, from jetstream.ConsumerConfig) (jetstream.Consumer, error) {
+	from.AckPolicy, from.MemoryStorage, from.Replicas = jetstream.AckNonePolicy, true, 1
 	from.InactiveThreshold = 10 * time.Second // in case this agent fails to delete it
 	consumer, err := w.JS.CreateConsumer(ctx, stream, from)
 	if errors.Is(err, jetstream.ErrStreamNotFound) {
@@ -77,7 +81,7 @@ func (w *Wire) scan(ctx context.Context, consumer jetstream.Consumer, limit int,
 	delivered := uint64(0)
 	for left := info.NumPending; left > 0 && limit > 0; {
 		before := limit
-		for m, err := range w.fetch(info, min(int(left), limit, scanBatchSize)) {
+		for m, err := range w.fetch(info, min(int(left), limit, scanBatchSize), 0) {
 			if err != nil {
 				return fmt.Errorf("stream %s cannot be read: %w", info.Stream, Translate(err))
 			}
@@ -106,7 +110,8 @@ func (w *Wire) scan(ctx context.Context, consumer jetstream.Consumer, limit int,
 
 // fetch requests n messages from a consumer, and yields them until the request expires or the server falls silent. The
 // Fetch of nats.go has one deadline for a whole batch, so on a slow link it drops messages that are still under way.
-func (w *Wire) fetch(from *jetstream.ConsumerInfo, n int) iter.Seq2[*nats.Msg, error] {
+// If maxBytes is positive, the request ends with an error before it exceeds that size.
+func (w *Wire) fetch(from *jetstream.ConsumerInfo, n, maxBytes int) iter.Seq2[*nats.Msg, error] {
 	return func(yield func(*nats.Msg, error) bool) {
 		sub, err := w.NC.SubscribeSync(w.NC.NewInbox())
 		if err != nil {
@@ -115,7 +120,7 @@ func (w *Wire) fetch(from *jetstream.ConsumerInfo, n int) iter.Seq2[*nats.Msg, e
 		}
 		defer func() { _ = sub.Unsubscribe() }()
 		_ = sub.SetPendingLimits(-1, -1) // the request limits what can arrive
-		body := fmt.Appendf(nil, `{"batch":%d,"expires":%d}`, n, AnswerWait)
+		body := fmt.Appendf(nil, `{"batch":%d,"max_bytes":%d,"expires":%d}`, n, maxBytes, AnswerWait)
 		if err := w.NC.PublishRequest("$JS.API.CONSUMER.MSG.NEXT."+from.Stream+"."+from.Name, sub.Subject, body); err != nil {
 			yield(nil, err)
 			return

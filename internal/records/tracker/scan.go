@@ -19,6 +19,9 @@ const (
 	maxScanJobs = 1024
 	// scanReads is how many messages a scan reads at the same time. A message of the history holds many jobs.
 	scanReads = 8
+	// A scan skims the history once it has examined scanSample jobs, and at most one in rareMatches has matched. Frequent
+	// matches fill the result before the skimmed jobs are reached.
+	scanSample, rareMatches = 32, 16
 	// maxConcurrentScans limits the scans that run at the same time. They have their own slots, so that no lookup and no
 	// reservation of an id waits for them.
 	maxConcurrentScans = 2
@@ -70,6 +73,8 @@ func (s *Scan) ranLongEnough(job *api.Job) bool {
 type scanner struct {
 	*search
 	text selection.Text
+	// skimmed has the result for each position in the history that skim has settled. It is nil before that call.
+	skimmed map[uint64]*Found
 }
 
 // scanPage examines the next jobs, and returns up to s.Max that match. The result's Next and Unsearched cover exactly the
@@ -81,10 +86,13 @@ func (s *search) scanPage() (Result, error) {
 	if err != nil {
 		return r, err
 	}
-	c := scanner{s, selection.NewText(s.Scan.Contains)}
+	c := scanner{search: s, text: selection.NewText(s.Scan.Contains)}
 	for rest := p.refs; len(rest) > 0; {
 		if r.Next != nil && time.Until(s.deadline) < queryTimeout/2 {
 			return r, nil
+		}
+		if examined := len(p.refs) - len(rest); c.skimmed == nil && examined >= scanSample && len(r.Found) <= examined/rareMatches {
+			c.skimmed = c.skim(rest)
 		}
 		found, err := c.examineNext(rest)
 		if err != nil {
@@ -117,7 +125,9 @@ func (c scanner) examineNext(refs []ref) ([]*Found, error) {
 	ends := make([]int, 0, scanReads) // where the locations of each message end
 	for end := 1; end <= len(refs) && len(ends) < scanReads; end++ {
 		if end == len(refs) || !inSameBatch(&refs[end-1], &refs[end]) {
-			ends = append(ends, end)
+			if ends = append(ends, end); end >= scanSample {
+				break
+			}
 		}
 	}
 	found, start := make([]*Found, ends[len(ends)-1]), 0
@@ -147,45 +157,59 @@ func inSameBatch(a, b *ref) bool {
 
 // examineBatch examines jobs whose entries are in one batch of the history.
 func (c scanner) examineBatch(refs []ref, into []*Found) error {
-	batch, err := c.readBatch(refs[0].Pos)
-	if batch == nil {
-		return err
-	}
-	lines := history.Split(batch.Data)
+	var lines history.Lines
 	for i, r := range refs {
-		e, err := lines.Entry(r.Pos)
-		if err == nil {
-			into[i], err = c.examineEntry(r, e)
+		var settled bool
+		if into[i], settled = c.skimmed[r.Pos]; settled {
+			continue
 		}
+		if lines == nil {
+			batch, err := c.readBatch(r.Pos)
+			if batch == nil {
+				return err
+			}
+			lines = history.Split(batch.Data)
+		}
+		e, err := lines.Entry(r.Pos)
 		if err != nil {
+			return err
+		}
+		if into[i], settled = c.passOver(e); settled {
+			continue
+		}
+		if into[i], err = c.lookUp(r, e.Input); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// examineEntry examines an ended job. Nearly every entry says enough to pass its job over, so that only a job that
-// matches costs a lookup.
-func (c scanner) examineEntry(r ref, e *history.Entry) (*Found, error) {
-	if hasExpired(&c.def, &e.Job) {
-		return nil, nil
-	}
-	if e.State != api.JobDone || c.def.KeptPayload() == 0 {
+// passOver reports whether an entry alone shows that its job does not match, or cannot be searched. The job is returned
+// only in the second case. Nearly every entry says enough, so only a job that matches costs a lookup.
+//
+// It leaves e.Input nil if another entry of the job may have the input.
+func (c scanner) passOver(e *history.Entry) (unsearched *Found, settled bool) {
+	switch {
+	case hasExpired(&c.def, &e.Job):
+		return nil, true
+	case e.State != api.JobDone || c.def.KeptPayload() == 0:
 		e.Input = &history.Input{Omitted: history.NotRecorded}
+	case e.Input != nil && e.Input.Omitted != "" && e.Input.Omitted != history.TooLarge:
+		e.Input = nil
 	}
-	hasInput := e.Input != nil && (e.Input.Omitted == "" || e.Input.Omitted == history.TooLarge || e.Input.Omitted == history.NotRecorded)
-	if !hasInput {
-		e.Input = nil // another entry may have it
+	if _, timed := e.RunTime(); !history.IsComplete(&e.Job) || !timed && e.Attempt > 0 {
+		return nil, false
 	}
-	if _, timed := e.RunTime(); history.IsComplete(&e.Job) && (timed || e.Attempt == 0) && (hasInput || !c.Scan.needsInputs()) {
-		if !c.matches(&e.Job) {
-			return nil, nil
-		}
-		if f := c.judge(&Found{Job: e.Job}, e.Input); f == nil || f.unsearched {
-			return f, nil
-		}
+	if !c.matches(&e.Job) {
+		return nil, true
 	}
-	return c.lookUp(r, e.Input)
+	if e.Input == nil && c.Scan.needsInputs() {
+		return nil, false
+	}
+	if f := c.judge(&Found{Job: e.Job}, e.Input); f == nil || f.unsearched {
+		return f, true
+	}
+	return nil, false
 }
 
 // examineMessage examines a job that has its own message: an unfinished job, or a dead letter.
