@@ -29,7 +29,12 @@ func Compare(a, b timetable.Ref) int {
 // Refs returns the tenants and names of up to maxRefs schedules, in the order of [Compare]. It starts after the given
 // cursor, or at the beginning if the cursor is zero. The key argument selects one tenant, and nil selects all tenants.
 // Refs needs memory for twice maxRefs entries.
-func (s *Store) Refs(ctx context.Context, key *string, after timetable.Ref, maxRefs int) (refs []timetable.Ref, err error) {
+func (s *Store) Refs(ctx context.Context, key *string, after timetable.Ref, maxRefs int) ([]timetable.Ref, error) {
+	return s.Matching(ctx, key, func(ref timetable.Ref) bool { return Compare(ref, after) > 0 }, maxRefs)
+}
+
+// Matching is like [Store.Refs], but returns the first schedules that match.
+func (s *Store) Matching(ctx context.Context, key *string, matches func(timetable.Ref) bool, maxRefs int) (refs []timetable.Ref, err error) {
 	// A NATS user may lack the permission to ask. The queue then has no schedules in the stream.
 	if _, used := s.Summary(); !used {
 		if info, err := s.info(ctx); info == nil {
@@ -45,7 +50,7 @@ func (s *Store) Refs(ctx context.Context, key *string, after timetable.Ref, maxR
 	}
 	visit := func(subject string) {
 		ref, ok := parseSubjectSuffix(strings.TrimPrefix(subject, prefix))
-		if !ok || Compare(ref, after) <= 0 {
+		if !ok || !matches(ref) {
 			return
 		}
 		refs = append(refs, ref)

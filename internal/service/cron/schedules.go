@@ -122,33 +122,51 @@ func (sc *Scheduler) ListSchedules(ctx context.Context, def *config.Queue, q api
 	// Such a pause is listed like a stored schedule. Reading it then shows whether the schedule exists.
 	pauses := sc.pausesOutsideFile(def)
 	refs = withPaused(refs, pauses, q.Key, after.Ref)
-	places, file := []listPosition{}, map[timetable.Ref]*recurring.Schedule{}
+	places, file := []listPosition{}, recurring.ConfiguredSchedules(sc.node.Client.Bucket(), def)
 	for _, ref := range refs {
 		places = append(places, listPosition{ref, api.ScheduleFromAPI})
 	}
-	for _, s := range recurring.ConfiguredSchedules(sc.node.Client.Bucket(), def) {
+	for _, s := range file {
 		if place := (listPosition{s.Ref, api.ScheduleFromConfig}); (q.Key == nil || *q.Key == s.Key) && place.compare(after) > 0 {
-			places, file[s.Ref] = append(places, place), s
+			places = append(places, place)
 		}
 	}
 	slices.SortFunc(places, listPosition.compare)
-	list := &api.ScheduleList{Schedules: []api.Schedule{}}
+	list := &api.ScheduleList{}
 	if len(places) > most {
 		places, list.Next = places[:most], places[most-1].cursor()
 	}
-	stored, err := store.Describe(ctx, refs[:min(len(refs), most)])
+	if list.Schedules, err = sc.describeAll(ctx, def, places, file, pauses); err != nil {
+		return nil, err
+	}
+	return list, nil
+}
+
+// describeAll reads the schedules at the given places, without their payloads. The last two arguments are the queue's
+// configured schedules, and the pauses of all others.
+func (sc *Scheduler) describeAll(ctx context.Context, def *config.Queue, places []listPosition, file []*recurring.Schedule, pauses recurring.Pauses) ([]api.Schedule, error) {
+	var refs []timetable.Ref
+	for _, place := range places {
+		if place.from == api.ScheduleFromAPI {
+			refs = append(refs, place.Ref)
+		}
+	}
+	stored, err := sc.node.Client.Schedules(def.Name).Describe(ctx, refs)
 	if err != nil {
 		return nil, apierror.Schedule(def, err)
 	}
+	list := []api.Schedule{}
 	for _, place := range places {
-		s := file[place.Ref]
+		var s *recurring.Schedule
 		if place.from == api.ScheduleFromAPI {
 			s, stored = stored[0], stored[1:]
+		} else {
+			s = file[slices.IndexFunc(file, func(s *recurring.Schedule) bool { return s.Ref == place.Ref })]
 		}
 		if s != nil { // nil if the schedule was deleted in the meantime
-			list.Schedules = append(list.Schedules, sc.describe(def, s, place.from))
+			list = append(list, sc.describe(def, s, place.from))
 		} else if p := pauses.Of(&recurring.Schedule{Ref: place.Ref}); p != nil {
-			list.Schedules = append(list.Schedules, api.Schedule{
+			list = append(list, api.Schedule{
 				Queue: def.Name, Name: p.Name, Key: p.Key, From: p.From, Paused: &p.Said, Missing: true, Options: map[string]string{},
 			})
 		}
