@@ -108,7 +108,7 @@ func (a *Agent) serve() {
 	if a.servers.dashboardListener != nil {
 		a.servers.dashboard = dashboard.Start(a.servers.dashboardListener, dashboard.Options{
 			Address: a.node.Settings().Listen.DashboardHTTP, Settings: a.node, Overviews: a.reporter.Overviews, Admin: a.servers.admin, Logger: a.log.Named("dashboard"),
-			Tenants: a.reporter.Overviews, Profiles: a.services(), Jobs: a.services(), Schedules: a.scheduler, Workers: a.node.Book,
+			Queues: a.services(), Workers: a.node.Book,
 		})
 		a.node.Go(func() { a.reporter.Overviews.Remember(a.node.Life) })
 		a.log.Info("the dashboard is listening", "url", a.servers.dashboard.URL())

@@ -53,6 +53,7 @@ type agent struct {
 	address string // of the dashboard
 	nats    string // the address of its embedded server
 	process *exec.Cmd
+	log     bytes.Buffer // read it only while the agent is stopped
 	http    *http.Client
 }
 
@@ -110,9 +111,8 @@ func (a *agent) start() {
 	if err != nil {
 		a.t.Fatal(err)
 	}
-	var log bytes.Buffer
 	a.process = exec.Command(path, "run", "--config", filepath.Join(a.dir, "f.yaml"))
-	a.process.Stderr = &log
+	a.process.Stderr = &a.log
 	if err := a.process.Start(); err != nil {
 		a.t.Fatal(err)
 	}
@@ -123,7 +123,7 @@ func (a *agent) start() {
 		}
 		if time.Now().After(deadline) {
 			a.kill()
-			a.t.Fatalf("the agent does not answer: %s", log.String())
+			a.t.Fatalf("the agent does not answer: %s", a.log.String())
 		}
 		time.Sleep(20 * time.Millisecond)
 	}

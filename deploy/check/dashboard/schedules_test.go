@@ -31,3 +31,34 @@ func TestATenantsPageListsItsSchedules(t *testing.T) {
 	}
 	b.clean(a)
 }
+
+func TestAQueueListsItsSchedulesAndTheSearchFindsThem(t *testing.T) {
+	a := startAgentWith(t, "reports-1", fmt.Sprintf("{embedded: {store_dir: %q}}", t.TempDir()), queuesForSupport)
+	a.run("schedules", "set", "reports", "weekly", "--key", "globex", "--cron", "@yearly")
+	a.run("schedules", "set", "reports", "Monthly-Invoice", "--key", "zenith", "--cron", "@yearly")
+	b := operate(a, "/queues/reports")
+	lists := func(tenants string) {
+		t.Helper()
+		b.until(tenants, fmt.Sprintf(`[...document.querySelectorAll('#schedules [data-label=Tenant]')].map((n) => n.textContent).join() === %q`, tenants))
+	}
+	lists("acme,globex,zenith")
+
+	b.text(`document.querySelector('#schedules tbody tr:last-child button').focus(); ''`)
+	b.pressEnter()
+	b.enter("#reason", "wrong totals")
+	lists("zenith,acme,globex")
+	b.press("Close")
+	b.equals(`document.activeElement.textContent`, "Resume…")
+	b.reads("#schedules", "wrong totals")
+	b.lacks("#schedules [data-label=Problem]", "paused")
+	b.legibleAtBothWidths("queue-schedules")
+
+	b.search("invoice")
+	lists("zenith")
+	b.search("glob")
+	lists("globex")
+	b.legibleAtBothWidths("found-schedules")
+	b.click("#schedules a", "globex")
+	b.reads("h1", "globex")
+	b.clean(a)
+}

@@ -79,11 +79,12 @@ func TestAStormOfSnoozes(t *testing.T) {
 	b.reads(plan, "overdrawn by")
 	look("storm-tenant")
 	change := func(choice string) {
-		b.text(`document.querySelector('dialog').close(); window.prompt = () => 'default'; window.confirm = () => true; ''`)
+		b.text(`document.querySelector('dialog').close(); window.confirm = () => true; ''`)
 		b.click("button", "Change…")
 		b.press(choice)
 	}
 	change("Assign a plan…")
+	b.enter("#plan", "default")
 	b.reads(plan, "default, set by an operator")
 	change("Erase…")
 	b.reads("dialog", "hobby is erased")

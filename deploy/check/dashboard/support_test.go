@@ -53,7 +53,7 @@ func TestAnOperatorFindsADoneJobAndRunsItAgain(t *testing.T) {
 	b.reads("#act", "<b>secret</b>")
 	b.click("#act button", "Close")
 	b.click("button", "Run again…")
-	b.reads("#act", "continues its chain")
+	b.reads("#act", "runs from the start")
 	b.text(`(() => { for (let i = 0; i < 2; i++) [...document.querySelectorAll('#act button')].find((n) => n.textContent === 'Run again')?.click(); return ''; })()`)
 	b.reads("#act", "Its copy is job")
 	if list := a.run("jobs", "reports", "--state", "waiting"); strings.Count(list, "export-17") != 1 {

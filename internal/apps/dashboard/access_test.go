@@ -2,20 +2,14 @@ package dashboard
 
 import (
 	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/fairlead/fairlead/agent/api"
 )
-
-type noWorkers struct{}
-
-func (noWorkers) Workers() *api.WorkerList { return &api.WorkerList{} }
 
 func TestAStrangerReadsOnlyHowToSignIn(t *testing.T) {
 	p := newProxyRig()
-	p.handler.Tenants, p.handler.Profiles, p.handler.Workers = struct{ Tenants }{}, struct{ Profiles }{}, noWorkers{} // the first two panic if they are asked
 	for name, headers := range map[string][]string{
 		"nothing":            nil,
 		"a name":             {"X-User", "olga"},
@@ -24,6 +18,7 @@ func TestAStrangerReadsOnlyHowToSignIn(t *testing.T) {
 	} {
 		for _, path := range []string{
 			"/overview", "/history", "/workers", "/tenant?queue=orders&key=acme", "/profile?queue=orders&key=acme", "/jobs?queue=orders&seq=17", "/v1/queues/orders/dead",
+			"/schedules?queue=orders",
 		} {
 			for _, root := range []string{publicRoot, "http://localhost"} {
 				if w := p.call("GET", root+path, headers...); w.Code != http.StatusForbidden || w.Body.String() != howToSignIn+"\n" {
@@ -57,5 +52,23 @@ func TestTheWaysIn(t *testing.T) {
 				t.Errorf("%s with %s: %d %s", path, name, w.Code, w.Body)
 			}
 		}
+	}
+}
+
+func TestOnlyAnOperatorSearchesInPayloadsAndTheLogLacksTheText(t *testing.T) {
+	for user, want := range map[string]int{"olga": http.StatusOK, "vera": http.StatusForbidden} {
+		for _, path := range []string{"jobs/search", "dead/search", "dead/summary"} {
+			p := newProxyRig()
+			r, w := httptest.NewRequest("POST", publicRoot+"/v1/queues/orders/"+path, strings.NewReader(`{"contains":"Miller"}`)), httptest.NewRecorder()
+			r.Header.Set("X-User", user)
+			r.Header.Set(proxySecretHeader, proxyKey)
+			p.handler.ServeHTTP(w, r)
+			if log := p.log.String(); w.Code != want || !strings.Contains(log, user) || strings.Contains(log, "Miller") {
+				t.Errorf("%s by %s: %d, and the log has %s", path, user, w.Code, log)
+			}
+		}
+	}
+	if w := newProxyRig().call("GET", publicRoot+"/kept?queue=orders&seq=17", namedUser("vera")...); w.Code != http.StatusForbidden {
+		t.Errorf("a viewer's question about a payload gets %d", w.Code)
 	}
 }

@@ -98,8 +98,11 @@ func (h *handler) signIn(w http.ResponseWriter, r *http.Request, link string) {
 // viewerPaths matches the admin routes that a viewer may read: the list and the summary of dead letters.
 var viewerPaths = regexp.MustCompile(`^/v1/queues/[^/]+/dead(/summary)?$`)
 
-// waitPath matches the only admin route that reads with POST.
-var waitPath = regexp.MustCompile(`^/v1/queues/[^/]+/jobs/wait$`)
+// waitPath and searchPaths match the admin routes that read with POST. The body of a search can be part of a payload.
+var (
+	waitPath    = regexp.MustCompile(`^/v1/queues/[^/]+/jobs/wait$`)
+	searchPaths = regexp.MustCompile(`^/v1/queues/[^/]+/(jobs/search|dead/search|dead/summary)$`)
+)
 
 // refusal returns why a visitor may not send a request to the admin socket's handler, or "" if it is allowed.
 func (h *handler) refusal(r *http.Request, who visitor) string {
@@ -131,9 +134,7 @@ func (h *handler) forwardAction(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "the body is too long or incomplete", http.StatusBadRequest)
 		return
 	}
-	if r.Method == http.MethodGet || waitPath.MatchString(r.URL.EscapedPath()) { // the admin handler logs only changes
-		h.Logger.Info("an action was requested on the dashboard", "address", r.RemoteAddr, "method", r.Method, "path", r.URL.EscapedPath(), "body", string(body), "user", name)
-	}
+	h.logRead(r, name, body)
 	r = r.WithContext(controls.WithAuthor(r.Context(), controls.Author{Name: who.name, Address: r.RemoteAddr}))
 	r.Body = io.NopCloser(bytes.NewReader(body))
 	control := http.NewResponseController(w)
@@ -144,4 +145,15 @@ func (h *handler) forwardAction(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	h.Admin.ServeHTTP(w, r)
+}
+
+// logRead logs a request that only reads, because the admin socket's handler logs only changes.
+func (h *handler) logRead(r *http.Request, user string, body []byte) {
+	switch path := r.URL.EscapedPath(); {
+	case r.Method == http.MethodPost && searchPaths.MatchString(path):
+		body = []byte("(hidden)")
+	case r.Method != http.MethodGet && !waitPath.MatchString(path):
+		return
+	}
+	h.Logger.Info("an action was requested on the dashboard", "address", r.RemoteAddr, "method", r.Method, "path", r.URL.EscapedPath(), "body", string(body), "user", user)
 }

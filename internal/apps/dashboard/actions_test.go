@@ -35,7 +35,7 @@ func newActionRig(t *testing.T) *actionRig {
 	}
 	a := &actionRig{t: t}
 	a.Server = Start(l, Options{
-		Address: "127.0.0.1:9465", Settings: anonymous{}, Overviews: fakeOverviews{}, Jobs: fakeJobs{},
+		Address: "127.0.0.1:9465", Settings: anonymous{}, Overviews: fakeOverviews{}, Queues: fakeJobs{},
 		Logger: hclog.New(&hclog.LoggerOptions{Output: &a.log}),
 		Admin: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			body, _ := io.ReadAll(r.Body)

@@ -4,8 +4,10 @@
 //	/overview         the page's data, which it fetches once a second
 //	/history          the last hour
 //	/tenant           the figures of one tenant
-//	/profile          the details and schedules of one tenant
+//	/profile          the details of one tenant
+//	/schedules        the schedules of a queue or a tenant, the paused ones first
 //	/jobs             one job, or a page of jobs
+//	/kept             whether the history keeps a done job's payload, for an operator
 //	/enter/SECRET     the sign-in link that fairlead dashboard prints
 //	/v1/queues/…      the admin socket's API, for browsers that have signed in
 //
@@ -32,7 +34,8 @@
 // # Guarantees
 //
 //   - Without dashboard.anonymous, a request that has neither a session nor the proxy's secret gets none of the agent's data.
-//   - Only an operator can change anything, or read a job's payload, headers, output or progress.
+//   - Only an operator can change anything, or read or search a job's payload, headers, output or progress.
+//   - The text of the search box is in no address and no log.
 //   - Only operators and viewers can read a job's errors.
 //   - The page loads nothing from other origins, and runs only its own code. Its Content-Security-Policy enforces this.
 //   - Tenant keys, reasons and all other content from jobs and configuration files reach the page as text, never as

@@ -71,6 +71,8 @@ func (h *handler) route(w http.ResponseWriter, r *http.Request) {
 		askToSignIn(w)
 	case isAction:
 		h.forwardAction(w, r)
+	case r.Method == http.MethodPost && (r.URL.Path == "/jobs" || r.URL.Path == "/schedules"): // a search
+		serveData(w, r)
 	case r.Method != http.MethodGet && r.Method != http.MethodHead:
 		header.Set("Allow", "GET, HEAD")
 		http.Error(w, "this page is read-only: use GET or HEAD", http.StatusMethodNotAllowed)
@@ -85,19 +87,23 @@ func (h *handler) route(w http.ResponseWriter, r *http.Request) {
 
 // dataRoute returns the handler of the JSON endpoint at a path, or nil if there is none.
 func (h *handler) dataRoute(urlPath string) http.HandlerFunc {
-	switch {
-	case urlPath == "/overview":
+	switch urlPath {
+	case "/overview":
 		return h.serveOverview
-	case urlPath == "/history":
+	case "/history":
 		return func(w http.ResponseWriter, _ *http.Request) { writeJSON(w, h.Overviews.History()) }
-	case urlPath == "/workers" && h.Workers != nil:
+	case "/workers":
 		return func(w http.ResponseWriter, _ *http.Request) { writeJSON(w, h.Workers.Workers()) }
-	case urlPath == "/tenant" && h.Tenants != nil:
+	case "/tenant":
 		return h.serveTenant
-	case urlPath == "/profile" && h.Profiles != nil:
-		return h.serveProfile
-	case urlPath == "/jobs" && h.Jobs != nil:
-		return h.serveJobs
+	case "/profile":
+		return h.limited(h.findProfile)
+	case "/schedules":
+		return h.limited(h.findSchedules)
+	case "/kept":
+		return h.limited(h.findKeptPayload)
+	case "/jobs":
+		return h.limited(h.findJobPage)
 	}
 	return nil
 }
@@ -117,6 +123,9 @@ func (h *handler) serveOverview(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set(mayActHeader, "yes")
 	} else {
 		o = withoutAppData(o, who)
+		if _, err := r.Cookie(cookieName(r)); err == nil {
+			w.Header().Set(signedOutHeader, "yes")
+		}
 	}
 	writeJSON(w, o)
 }

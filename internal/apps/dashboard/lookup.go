@@ -24,22 +24,41 @@ const (
 	jobsPerPage          = 25
 )
 
-// Tenants provides the statistics of individual tenants. It is safe for concurrent use.
-type Tenants interface {
-	// Tenant returns a tenant's statistics, or nil if there are none.
-	Tenant(ctx context.Context, queue, key string) (*api.TenantOverview, error)
-}
+// lookup answers a request about one queue. Its result is sent as JSON.
+type lookup func(ctx context.Context, def *config.Queue, query url.Values, who visitor) (any, error)
 
-// Jobs looks up jobs for the dashboard, with the same methods that the socket API uses. It is safe for concurrent use.
-type Jobs interface {
-	Definition(queue string) (config.Queue, bool)
-	Job(ctx context.Context, queue string, seq uint64, wait time.Duration) (*api.Job, error)
-	Jobs(ctx context.Context, queue string, q api.JobQuery) (*api.JobList, error)
-}
-
-// deadLetters is an optional interface that a [Jobs] can implement to look up dead letters.
-type deadLetters interface {
-	DeadLetter(ctx context.Context, queue string, seq uint64) (*api.DeadLetter, error)
+// limited returns the handler of a lookup, which waits while too many others run. A POST has its parameters in a form, so that
+// the text of a search is in no address.
+func (h *handler) limited(find lookup) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		r.Body = http.MaxBytesReader(w, r.Body, maxActionBody)
+		if r.ParseForm() != nil {
+			writeError(w, badRequest("the parameters are too long or malformed"))
+			return
+		}
+		def, known := h.Queues.Definition(r.Form.Get("queue"))
+		if !known {
+			writeError(w, badRequest("this agent has no queue %.64q", r.Form.Get("queue")))
+			return
+		}
+		ctx, cancel := context.WithTimeout(r.Context(), lookupTimeout)
+		defer cancel()
+		select {
+		case h.lookups <- struct{}{}:
+		case <-ctx.Done():
+			writeError(w, ctx.Err())
+			return
+		}
+		result, err := func() (any, error) { // a slow reader of the response must not hold the slot
+			defer func() { <-h.lookups }()
+			return find(ctx, &def, r.Form, h.identify(r))
+		}()
+		if err != nil {
+			writeError(w, err)
+			return
+		}
+		writeJSON(w, result)
+	}
 }
 
 // jobPage is the JSON response of /jobs.
@@ -52,7 +71,7 @@ type jobPage struct {
 // serveTenant handles /tenant?queue=&key=, and responds with the tenant's statistics.
 func (h *handler) serveTenant(w http.ResponseWriter, r *http.Request) {
 	query := r.URL.Query()
-	row, err := h.Tenants.Tenant(r.Context(), query.Get("queue"), query.Get("key"))
+	row, err := h.Overviews.Tenant(r.Context(), query.Get("queue"), query.Get("key"))
 	if err != nil {
 		writeError(w, err)
 		return
@@ -60,27 +79,25 @@ func (h *handler) serveTenant(w http.ResponseWriter, r *http.Request) {
 	writeJSON(w, row)
 }
 
-// serveJobs handles /jobs?queue=. It responds with one job if the "seq" parameter is given. Otherwise it responds with
+// findJobPage answers /jobs?queue= with one job if the "seq" parameter is given. Otherwise it returns
 // a page of jobs, filtered by the parameters "id", "key", "kind", "retries" and "after", and those of [selection.Read].
 //
 // Only a signed-in visitor gets a job's errors. Output and progress are as sensitive as its payload, so only an
 // operator gets them, and only in a lookup by "seq".
-func (h *handler) serveJobs(w http.ResponseWriter, r *http.Request) {
-	ctx, cancel := context.WithTimeout(r.Context(), lookupTimeout)
-	defer cancel()
-	query, who := r.URL.Query(), h.identify(r)
-	if !who.signedIn() && (query.Has("error") || query.Has("group")) {
-		http.Error(w, "only a visitor who has signed in can select jobs by their errors", http.StatusForbidden)
-		return
+func (h *handler) findJobPage(ctx context.Context, def *config.Queue, query url.Values, who visitor) (any, error) {
+	if query.Has("contains") { // ignoring it would list every job as a match
+		return nil, badRequest("only an operator can search in payloads, with POST /v1/queues/QUEUE/jobs/search")
 	}
-	list, err := h.findJobs(ctx, query)
+	if !who.signedIn() && (query.Has("error") || query.Has("group")) {
+		return nil, forbidden("only a visitor who has signed in can select jobs by their errors")
+	}
+	list, err := h.findJobs(ctx, def.Name, query)
 	if err != nil {
-		writeError(w, err)
-		return
+		return nil, err
 	}
 	page := jobPage{JobList: list}
 	if query.Has("seq") && len(list.Jobs) == 1 {
-		page.LetterGone = h.letterGone(ctx, query.Get("queue"), &list.Jobs[0])
+		page.LetterGone = h.letterGone(ctx, def.Name, &list.Jobs[0])
 	}
 	for i := range list.Jobs {
 		job := &list.Jobs[i]
@@ -93,20 +110,10 @@ func (h *handler) serveJobs(w http.ResponseWriter, r *http.Request) {
 		}
 		job.Output = taskoutput.WithoutArguments(job.Output)
 	}
-	writeJSON(w, page)
+	return page, nil
 }
 
-func (h *handler) findJobs(ctx context.Context, query url.Values) (*api.JobList, error) {
-	queue := query.Get("queue")
-	if _, known := h.Jobs.Definition(queue); !known {
-		return nil, badRequest("this agent has no queue %.64q", queue)
-	}
-	select {
-	case h.lookups <- struct{}{}:
-		defer func() { <-h.lookups }()
-	case <-ctx.Done():
-		return nil, ctx.Err()
-	}
+func (h *handler) findJobs(ctx context.Context, queue string, query url.Values) (*api.JobList, error) {
 	if query.Has("seq") {
 		return h.findOne(ctx, queue, query.Get("seq"))
 	}
@@ -123,7 +130,7 @@ func (h *handler) findJobs(ctx context.Context, query url.Values) (*api.JobList,
 			return &api.JobList{Jobs: []api.Job{}}, nil
 		}
 	}
-	return h.Jobs.Jobs(ctx, queue, q)
+	return h.Queues.Jobs(ctx, queue, q)
 }
 
 // findOne returns a list that contains the job with the given sequence number. If the job is unknown, the list is
@@ -133,7 +140,7 @@ func (h *handler) findOne(ctx context.Context, queue, number string) (*api.JobLi
 	if err != nil {
 		return nil, badRequest("seq=%.64q is not a sequence number", number)
 	}
-	job, err := h.Jobs.Job(ctx, queue, seq, 0)
+	job, err := h.Queues.Job(ctx, queue, seq, 0)
 	if refusal, ok := errors.AsType[*api.Error](err); ok && refusal.Code == api.CodeUnknownJob {
 		return &api.JobList{Jobs: []api.Job{}, Note: refusal.Message}, nil
 	}
@@ -146,17 +153,10 @@ func (h *handler) findOne(ctx context.Context, queue, number string) (*api.JobLi
 // letterGone reports whether the dead letter of a permanently failed job is known to have been deleted. The job can
 // outlive its dead letter, because the queue's history keeps the job after the dead letter is retried or dropped.
 func (h *handler) letterGone(ctx context.Context, queue string, job *api.Job) bool {
-	letters, ok := h.Jobs.(deadLetters)
-	if !ok || job.EndedAt.IsZero() || job.State != api.JobDead && job.Reason == "" {
+	if job.EndedAt.IsZero() || job.State != api.JobDead && job.Reason == "" {
 		return false
 	}
-	select {
-	case h.lookups <- struct{}{}:
-		defer func() { <-h.lookups }()
-	case <-ctx.Done():
-		return false
-	}
-	_, err := letters.DeadLetter(ctx, queue, job.Seq)
+	_, err := h.Queues.DeadLetter(ctx, queue, job.Seq)
 	refusal, ok := errors.AsType[*api.Error](err)
 	return ok && refusal.Code == api.CodeNotFound
 }
@@ -164,6 +164,8 @@ func (h *handler) letterGone(ctx context.Context, queue string, job *api.Job) bo
 func badRequest(format string, values ...any) error {
 	return &api.Error{Code: api.CodeBadRequest, Message: fmt.Sprintf(format, values...)}
 }
+
+func forbidden(why string) error { return &api.Error{Code: api.CodeForbidden, Message: why} }
 
 // writeError writes err as a plain-text error response, which the page displays unchanged.
 func writeError(w http.ResponseWriter, err error) {
@@ -173,6 +175,8 @@ func writeError(w http.ResponseWriter, err error) {
 		http.Error(w, "the lookup did not finish: "+err.Error(), http.StatusServiceUnavailable)
 	case refusal.Code == api.CodeBadRequest:
 		http.Error(w, refusal.Message, http.StatusBadRequest)
+	case refusal.Code == api.CodeForbidden:
+		http.Error(w, refusal.Message, http.StatusForbidden)
 	default:
 		http.Error(w, refusal.Message, http.StatusServiceUnavailable)
 	}

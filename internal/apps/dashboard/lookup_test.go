@@ -15,7 +15,7 @@ import (
 )
 
 // fakeJobs knows job 17 of the queue orders.
-type fakeJobs struct{}
+type fakeJobs struct{ Queues }
 
 func (fakeJobs) Definition(queue string) (config.Queue, bool) {
 	return config.Queue{}, queue == "orders"
@@ -107,7 +107,7 @@ func TestOnlyAFailedJobsMissingLetterCountsAsGone(t *testing.T) {
 	missing, ended := failingLetters{err: &api.Error{Code: api.CodeNotFound}}, time.Unix(1, 0)
 	dead := api.Job{State: api.JobDead, EndedAt: ended}
 	for name, c := range map[string]struct {
-		jobs Jobs
+		jobs Queues
 		job  api.Job
 		gone bool
 	}{
@@ -118,7 +118,7 @@ func TestOnlyAFailedJobsMissingLetterCountsAsGone(t *testing.T) {
 		"a letter that is to come":  {missing, api.Job{State: api.JobDead}, false},
 		"a job that has not failed": {missing, api.Job{State: api.JobDone, EndedAt: ended}, false},
 	} {
-		h := &handler{Options: Options{Jobs: c.jobs}, lookups: make(chan struct{}, 1)}
+		h := &handler{Options: Options{Queues: c.jobs}}
 		expect.Equal(t, name, h.letterGone(t.Context(), "q", &c.job), c.gone)
 	}
 }

@@ -13,12 +13,7 @@ type Settings interface {
 	Settings() *config.Config
 }
 
-func (h *handler) proxySettings() config.Dashboard {
-	if h.Settings == nil {
-		return config.Dashboard{}
-	}
-	return h.Settings.Settings().Dashboard
-}
+func (h *handler) proxySettings() config.Dashboard { return h.Settings.Settings().Dashboard }
 
 var defaultPorts = map[string]string{"http": ":80", "https": ":443"}
 

@@ -33,7 +33,7 @@ func newProxyRig() *proxyRig {
 	p.config.Dashboard = config.Dashboard{URL: "https://Ops.example.com:443/fairlead", UserHeader: "x-user", ProxySecret: proxyKey, Operators: []string{"olga"}}
 	letters := []api.DeadLetter{{LastError: "secret", Content: api.Content{Headers: map[string]string{"user": "secret"}}}}
 	p.handler = &handler{lookups: make(chan struct{}, 1), Options: Options{
-		Settings: p, Jobs: fakeJobs{}, Logger: hclog.New(&hclog.LoggerOptions{Output: &p.log}),
+		Settings: p, Queues: fakeJobs{}, Logger: hclog.New(&hclog.LoggerOptions{Output: &p.log}),
 		Overviews: failingOverviews{shared: &api.Overview{Queues: []api.QueueOverview{{Latest: letters}}}},
 		Admin: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			if r.Method == http.MethodGet {

@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/config"
 	"github.com/fairlead/fairlead/internal/base/tcp"
 )
 
@@ -32,6 +33,19 @@ type Overviews interface {
 	Overview(ctx context.Context) (*api.Overview, error)
 	// History returns each queue's activity during the last hour, by queue name.
 	History() map[string][]api.Moment
+	// Tenant returns a tenant's statistics, or nil if there are none.
+	Tenant(ctx context.Context, queue, key string) (*api.TenantOverview, error)
+}
+
+// Queues looks into the agent's queues, with the services that the sockets use. It is safe for concurrent use.
+type Queues interface {
+	Definition(queue string) (config.Queue, bool)
+	Tenant(ctx context.Context, queue, key string) (*api.Tenant, error)
+	Job(ctx context.Context, queue string, seq uint64, wait time.Duration) (*api.Job, error)
+	Jobs(ctx context.Context, queue string, q api.JobQuery) (*api.JobList, error)
+	DeadLetter(ctx context.Context, queue string, seq uint64) (*api.DeadLetter, error)
+	EndedContent(ctx context.Context, def *config.Queue, job *api.Job) (content *api.Content, whyNone string, err error)
+	SearchSchedules(ctx context.Context, def *config.Queue, key *string, text string, most int) (found []api.Schedule, more bool, err error)
 }
 
 // Workers lists the agent's worker processes, as the admin socket does. It is safe for concurrent use.
@@ -39,17 +53,14 @@ type Workers interface {
 	Workers() *api.WorkerList
 }
 
-// Options configure a Server, and provide its data sources.
+// Options configure a Server, and provide its data sources. All are required.
 type Options struct {
 	// Address is the configured listen address, as host:port. Requests may name its host or a loopback host.
 	Address   string
-	Settings  Settings // if nil, there is no proxy, and every visitor needs a link
+	Settings  Settings
 	Overviews Overviews
-	Tenants   Tenants      // if nil, /tenant is not served
-	Profiles  Profiles     // if nil, /profile is not served
-	Schedules Schedules    // if nil, profiles list no schedules
-	Workers   Workers      // if nil, /workers is not served
-	Jobs      Jobs         // if nil, /jobs is not served
+	Queues    Queues
+	Workers   Workers
 	Admin     http.Handler // the admin socket's handler, for browsers that have signed in
 	Logger    hclog.Logger
 }

@@ -19,7 +19,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-type fakeOverviews struct{}
+type fakeOverviews struct{ Overviews }
 
 func (fakeOverviews) Overview(context.Context) (*api.Overview, error) {
 	return &api.Overview{Problem: "<b>", Queues: []api.QueueOverview{}}, nil

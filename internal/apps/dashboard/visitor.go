@@ -18,6 +18,8 @@ const (
 	linkUser = "sign-in link"
 	// signInHeader is the response header that tells the page that the agent has refused it, and not a proxy.
 	signInHeader = "Fairlead-Sign-In"
+	// signedOutHeader is the response header that tells the page that its browser had a session, which has ended.
+	signedOutHeader = "Fairlead-Signed-Out"
 	// howToSignIn is all that a visitor who is not admitted gets to read.
 	howToSignIn = `To sign in, run "fairlead dashboard" where the agent runs, and open the link that it prints. ` +
 		"A proxy must send dashboard.proxy_secret. To let everyone see tenants and job ids, set dashboard.anonymous: true."

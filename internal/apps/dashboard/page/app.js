@@ -1,6 +1,7 @@
 // The frame of the dashboard: it asks for an overview each second, and shows the view that the address names.
 /** @import { Overview } from './types.js' */
 import { forget } from './data.js';
+import { unseenNotices } from './dialog.js';
 import { byId, h, patch } from './dom.js';
 import { go } from './links.js';
 import { card, empty, notice, tab } from './parts.js';
@@ -13,11 +14,16 @@ const INTERVAL_MS = 1000;
 const LEAST_PAUSE_MS = 200;
 const TIMEOUT_MS = 10000;
 const RESTART_NOTICE_MS = 10000;
+const SIGNED_OUT = 'You are signed out, because the agent has restarted or 12 hours have passed. ' +
+  'To sign in again, run "fairlead dashboard" where the agent runs, and open the link that it prints.';
 const search = /** @type {HTMLInputElement} */ (byId('search'));
 
 /** @type {Overview | undefined} */
 let overview;
 let restartedAt = 0;
+let signedOut = false;
+/** What the latest single click has hit. @type {Element | null | false} */
+let clicked = null;
 
 /** @type {(id: string, tone: string, words: string) => void} */
 function pill(id, tone, words) {
@@ -40,10 +46,11 @@ function floatNotices(floating) {
 }
 
 function draw() {
+  patch(byId('background'), h('div', {}, ...unseenNotices()));
   if (!overview) return;
   const { status, problem } = overview;
   const path = location.pathname.slice(ROOT.length);
-  const view = viewOf(overview, new URL(location.href));
+  const view = viewOf(overview, new URL(location.href), history.state?.typed);
   document.title = `${view.title} · Fairlead`;
   pill('state', 'wait', status.state === 'active' ? '' : status.state);
   pill('broker', 'bad', status.broker.connected ? '' : 'NATS is unreachable');
@@ -53,6 +60,7 @@ function draw() {
     problem && notice(problem, 'bad'),
     ...(status.warnings ?? []).map((warning) => notice(warning)),
     Date.now() - restartedAt < RESTART_NOTICE_MS && notice('The agent has restarted.'),
+    signedOut && notice(SIGNED_OUT),
     ...(view.floating ?? [])));
   floatNotices(Boolean(view.floating));
   patch(byId('view'), h('main', {}, h('div', { 'data-row': path }, ...view.body)));
@@ -62,6 +70,9 @@ function draw() {
 function showVisitor(headers) {
   const name = decodeURIComponent(headers.get('Fairlead-User') ?? '');
   const operator = document.body.classList.toggle('may-act', headers.has('Fairlead-May-Act'));
+  search.placeholder = operator ? 'Find a job by id or content, or a tenant' : 'Find a job by id, or a tenant';
+  search.ariaLabel = search.placeholder;
+  signedOut = headers.has('Fairlead-Signed-Out');
   document.body.classList.toggle('viewer', name !== '' && !operator);
   text(byId('user'), name && `${operator ? 'Operator' : 'Viewer'}: ${visible(name)}`);
 }
@@ -112,7 +123,7 @@ async function look() {
 }
 
 function arrive() {
-  search.value = new URLSearchParams(location.search).get('q') ?? '';
+  search.value = history.state?.typed ?? new URLSearchParams(location.search).get('q') ?? '';
   forget();
   draw();
   if (overview && document.activeElement === document.body) byId('view').focus({ preventScroll: true });
@@ -121,6 +132,17 @@ function arrive() {
 addEventListener('popstate', arrive);
 addEventListener('redraw', draw);
 addEventListener('resize', draw);
+// The first click of a double click can put another button or link under the pointer. A held Enter key can do the same to the focus.
+addEventListener('click', (event) => {
+  const control = event.target instanceof Element && event.target.closest('a, button, input');
+  if (event.detail <= 1) clicked = control;
+  if (event.detail <= 1 || !control || (control === clicked && control.matches('a, input, .sort'))) return;
+  event.preventDefault();
+  event.stopPropagation();
+}, { capture: true });
+addEventListener('keydown', (event) => {
+  if (event.repeat && event.key === 'Enter') event.preventDefault();
+});
 addEventListener('click', (event) => {
   const href = event.target instanceof Element && event.target.closest('a[href^="/"]')?.getAttribute('href');
   if (!href || event.ctrlKey || event.metaKey || event.shiftKey || event.altKey) return;
@@ -134,7 +156,7 @@ addEventListener('keydown', (event) => {
 });
 search.form?.addEventListener('submit', (event) => {
   event.preventDefault();
-  go(`${ROOT}/search?${new URLSearchParams({ q: search.value })}`);
+  go(`${ROOT}/search`, { typed: search.value }); // not in the address, which a proxy would log after a reload
 });
 // Through a port-forward, the page can be opened without its prefix.
 if (!location.pathname.startsWith(`${ROOT}/`)) history.replaceState(null, '', ROOT + location.pathname + location.search);

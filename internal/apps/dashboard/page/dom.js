@@ -25,7 +25,9 @@ export const byId = (id) => /** @type {HTMLElement} */ (document.getElementById(
 export const redraw = () => dispatchEvent(new Event('redraw'));
 
 /** A node is reused only for the same thing: a button under the pointer never turns into another tenant's. @type {(node: Node) => string} */
-const identity = (node) => (node instanceof HTMLElement ? JSON.stringify([node.nodeName, node.className, node.id, node.dataset.key, node.dataset.row]) : '');
+const identity = (node) => (node instanceof HTMLElement
+  ? JSON.stringify([node.nodeName, node.className, node.id, node.dataset.key, node.dataset.row, node.dataset.label])
+  : '');
 
 /**
  * Makes the children of one element equal to those of another, which is used up.
@@ -46,7 +48,9 @@ export function patch(shown, wanted) {
   });
   for (const node of [...spare.values()].flat()) node.remove();
   children.forEach((node, i) => {
-    if (shown.childNodes[i] !== node) shown.insertBefore(node, shown.childNodes[i] ?? null);
+    // An element that is moved loses the focus, so the others move around it.
+    if (node.contains(document.activeElement)) while (shown.childNodes[i] !== node) shown.childNodes[i].remove();
+    else if (shown.childNodes[i] !== node) shown.insertBefore(node, shown.childNodes[i] ?? null);
   });
 }
 

@@ -31,11 +31,13 @@ export const jobName = (job) => visible(job.id || (job.seq ? `#${job.seq}` : job
 
 /**
  * A delayed job has no sequence yet. Its address names the list that has it: that of its id, or else the one that is shown.
- * @type {(job: Pick<Job, 'queue' | 'key' | 'id' | 'seq' | 'delayed'>) => HTMLElement}
+ * The results of a search have no address, so there it names the delayed jobs of the same tenant and kind.
+ * @type {(job: Pick<Job, 'queue' | 'key' | 'id' | 'kind' | 'seq' | 'delayed'>) => HTMLElement}
  */
 export function jobLink(job) {
   if (job.seq) return link(jobURL(job.queue, job.seq), jobName(job));
-  const query = new URLSearchParams(job.id ? { id: job.id, key: job.key } : location.search);
+  const list = location.pathname === `${ROOT}/search` ? { key: job.key, ...(job.kind && { kind: job.kind }) } : location.search;
+  const query = new URLSearchParams(job.id ? { id: job.id, key: job.key } : list);
   if (!job.id && !query.has('state')) query.set('state', 'delayed');
   query.set('handle', job.delayed ?? '');
   return link(`${queueURL(job.queue)}/delayed?${query}`, jobName(job));
@@ -51,10 +53,10 @@ export function hereWith(changes) {
   return url.pathname + url.search;
 }
 
-/** Shows another view without loading the page again, which would empty the charts. @type {(url: string) => void} */
-export function go(url) {
+/** Shows another view without loading the page again, which would empty the charts. @type {(url: string, state?: { typed: string }) => void} */
+export function go(url, state) {
   const from = location.pathname;
-  history.pushState(null, '', url);
+  history.pushState(state, '', url);
   if (from !== location.pathname) scrollTo(0, 0);
   dispatchEvent(new PopStateEvent('popstate'));
 }

@@ -4,7 +4,7 @@
 import { h } from './dom.js';
 import { retriesURL } from './links.js';
 import { ROOT } from './root.js';
-import { count, percent, plural, rate, span, visible } from './words.js';
+import { count, percent, plural, rate, roughly, span, visible } from './words.js';
 
 /** @type {(title: string, hint: string, ...body: Child[]) => HTMLElement} */
 export const card = (title, hint, ...body) => h('section.card', { 'data-row': title }, h('h2', {}, title), hint && h('p.hint', {}, hint), ...body);
@@ -17,9 +17,12 @@ export const empty = (text) => h('p.empty', {}, text);
 /** @type {(href: string, text: string, current: boolean) => HTMLElement} */
 export const tab = (href, text, current) => h('a', current ? { href, 'aria-current': 'page' } : { href }, text);
 
-/** The class "act" hides a button from a browser that may only look. @type {(label: string, click: () => unknown, classes?: string) => HTMLElement} */
-export function button(label, click, classes = 'act') {
-  const node = h(`button.${classes}`, { type: 'button', 'data-row': label }, label);
+/**
+ * The class "act" hides a button from a browser that may only look. A button whose label changes keeps the focus if it has an identity.
+ * @type {(label: string, click: () => unknown, classes?: string, identity?: string) => HTMLElement}
+ */
+export function button(label, click, classes = 'act', identity = label) {
+  const node = h(`button.${classes}`, { type: 'button', 'data-row': identity }, label);
   node.onclick = click;
   return node;
 }
@@ -58,8 +61,8 @@ export const donePerSecond = (part) => part.work?.done_per_second ?? 0;
 
 /** Returns the tiles for what became of the jobs that started. @type {(queue: Queue, work?: Work) => Record<string, Child>} */
 export const outcomes = (queue, work) => ({
-  'Done/s': queue.local ? '–' : rate(donePerSecond({ work })),
-  'Snoozed/s': queue.local ? '–' : rate(work?.snoozed_per_second ?? 0),
+  'Done/s': rate(donePerSecond({ work })),
+  'Snoozed/s': rate(work?.snoozed_per_second ?? 0),
   'Cost/s': showsCost(queue) && rate(work?.cost_per_second ?? 0),
 });
 /** @type {(work?: Work) => string} */
@@ -90,8 +93,12 @@ export function retryingFigure(queue, part) {
 export const retryingColumn = (queueOf) => ({
   name: 'Retrying', kind: 'num.minor', sort: (part) => retrying(part) + delayedRetries(part), cell: (part) => retryingFigure(queueOf(part), part),
 });
-/** @type {(from: string, to: string) => string} */
-export const between = (from, to) => span(Math.max(0, Date.parse(to) - Date.parse(from)) / 1000);
+/** @type {(from: string, to: string) => number} */
+const seconds = (from, to) => Math.max(0, Date.parse(to) - Date.parse(from)) / 1000;
+/** Says how long ago or how far ahead a time is. It has one unit, so that a table does not change its width each second. @type {(from: string, to: string) => string} */
+export const between = (from, to) => roughly(seconds(from, to));
+/** Says how long something took. @type {(from: string, to: string) => string} */
+export const duration = (from, to) => span(seconds(from, to));
 /** @type {(queue: Queue, level: number) => string} */
 export const levelName = (queue, level) => queue.levels[level]?.name ?? String(level);
 
@@ -116,10 +123,12 @@ export function queueBadges(queue, now) {
     queue.paused && badge('paused', 'bad'),
     queue.paused_kinds && badge(`${plural(queue.paused_kinds.length, 'kind')} paused`, 'warn'),
     queue.held_back.some((limit) => !limit.kind) && badge('at a limit'),
-    queue.local && badge("this agent's rates only", 'warn'),
     Date.parse(now) - read > STALE_MS && badge(read > 0 ? `as of ${between(queue.as_of, now)} ago` : 'no figures yet', 'warn'),
   ];
 }
+
+/** @type {() => boolean} */
+export const isOperator = () => document.body.classList.contains('may-act');
 
 /** A viewer is signed in through the proxy, and may read errors but not act. @type {() => boolean} */
 export const isViewer = () => document.body.classList.contains('viewer');

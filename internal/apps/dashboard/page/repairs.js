@@ -1,35 +1,51 @@
 // Retries and deletes many dead letters. Each dialog says how many it will act on, and waits for a second click.
-/** @import { DeadGroup, DeadSummary } from './types.js' */
-import { call, open, retryAll, tell } from './acts.js';
-import { forget } from './data.js';
-import { redraw } from './dom.js';
-import { count, plural, visible } from './words.js';
+/** @import { Content, DeadGroup, DeadSummary } from './types.js' */
+/** @import { Panel } from './dialog.js' */
+import { call } from './acts.js';
+import { expire } from './data.js';
+import { messageOf, open } from './dialog.js';
+import { localTime } from './times.js';
+import { count, keyName, plural, visible } from './words.js';
 
 /** @typedef {'Retry' | 'Delete'} Verb */
 
 const PURGE_PAGE = '1000';
+const RETRY_PAGE = 500;
+const MOST_GROUPS = '1000';
+const TENANTS_NAMED = 3;
 const EFFECTS = { Retry: 'They go back into the queue as new jobs.', Delete: 'They are deleted permanently.' };
 
-/** Reads the dead letters again. @type {() => void} */
-export function refresh() {
-  forget();
-  redraw();
+/** @type {(verb: Verb, n: number, facts: Record<string, string>, act: (panel: Panel) => Promise<string>) => Content} */
+function question(verb, n, facts, act) {
+  const label = `${verb} ${plural(n, 'dead letter')}`;
+  return { title: `${label}?`, facts: { ...facts, effect: EFFECTS[verb] }, choices: [[label, (_, panel) => act(panel)]] };
 }
 
-/** @type {(error: unknown) => string} */
-const messageOf = (error) => (error instanceof Error ? error.message : String(error));
+/** Puts back all dead letters that match, in pieces that each take a moment. @type {(panel: Panel, queue: string, filters: Record<string, string>) => Promise<string>} */
+async function retryAll(panel, queue, filters) {
+  let retried = 0;
+  let why = '';
+  for (let next = {}; next;) {
+    const done = await call('POST', `${queue}/dead/retry`, { all: true, max: RETRY_PAGE, ...filters, ...next })
+      .catch((error) => ({ retried: 0, failed: [{ error }] }));
+    retried += done.retried;
+    for (const { error } of done.failed) why = error.message;
+    next = done.next && { from: done.next, until: done.until, failed_until: done.failed_until };
+    panel.say(`${count(retried)} put back so far…`);
+  }
+  return outcome(`${plural(retried, 'job')} put back.`, why);
+}
 
-/** @type {(verb: Verb, n: number, facts: Record<string, string>, act: () => Promise<string>) => void} */
-function confirmRepair(verb, n, facts, act) {
-  const label = `${verb} ${plural(n, 'dead letter')}`;
-  open(`${label}?`, { ...facts, effect: EFFECTS[verb] }, '', [[label, () => act().finally(refresh)]]);
+/** @type {(done: string, problem?: string) => string} */
+function outcome(done, problem) {
+  return problem ? `${done} Not all: ${problem}` : done;
 }
 
 /** Runs deletes that report their progress, and says how far they came. @type {(run: (deleted: (n: number) => void) => Promise<void>) => Promise<string>} */
 async function deleting(run) {
   let total = 0;
-  const problem = await run((n) => { total += n; }).then(() => '', (error) => ` Not all: ${messageOf(error)}`);
-  return `${plural(total, 'dead letter')} deleted.${problem}`;
+  const problem = await run((n) => { total += n; }).then(() => '', messageOf);
+  return outcome(`${plural(total, 'dead letter')} deleted.`, problem);
 }
 
 /** @type {(queue: string, filters: Record<string, string>) => Promise<string>} */
@@ -45,39 +61,59 @@ const purgeAll = (queue, filters) => deleting(async (deleted) => {
 /** @type {(group: DeadGroup) => string} */
 export const groupError = (group) => visible(group.pattern ?? group.error) || '(no error)';
 
+/** @type {(queue: string, filters: Record<string, string>) => Promise<DeadSummary>} */
+const summarize = (queue, filters) => call('GET', `${queue}/dead/summary?${new URLSearchParams({ ...filters, max: MOST_GROUPS })}`);
+
+/** @type {(title: string) => Content} */
+function nothingLeft(title) {
+  expire();
+  return { title, says: 'These dead letters are gone already.' };
+}
+
 /**
  * Counts a group again, and offers to act on it. The action is limited to the filters and the period that were counted, so it spares jobs that die later.
  * @type {(verb: Verb, queue: string, filters: Record<string, string>) => Promise<void>}
  */
-export async function repairGroup(verb, queue, filters) {
+export function repairGroup(verb, queue, filters) {
   const title = `Dead letters of ${queue}`;
-  tell(title, 'Counting…');
-  /** @type {DeadSummary} */
-  let summary;
-  try {
-    summary = await call('GET', `${queue}/dead/summary?${new URLSearchParams(filters)}`);
-  } catch (error) {
-    tell(title, messageOf(error));
-    return;
-  }
-  const [group] = summary.groups;
-  if (!group) {
-    tell(title, 'This group has no dead letters any more.');
-    refresh();
-    return;
-  }
-  const counted = { ...filters, group: group.id, since: group.first_at, until: group.last_at };
-  const facts = {
-    queue, error: groupError(group), ...(filters.error && { containing: visible(filters.error) }), kind: group.kind || '–',
-    tenants: count(group.tenants), first: new Date(group.first_at).toLocaleString(), last: new Date(group.last_at).toLocaleString(),
-  };
-  confirmRepair(verb, group.count, facts, () => (verb === 'Retry' ? retryAll(queue, counted) : purgeAll(queue, counted)));
+  return open({ title }).load(async () => {
+    const [group] = (await summarize(queue, filters)).groups;
+    if (!group) return nothingLeft(title);
+    const counted = { ...filters, group: group.id, since: group.first_at, until: group.last_at };
+    const facts = {
+      queue, error: groupError(group), ...(filters.error && { containing: visible(filters.error) }), kind: group.kind || '–',
+      tenants: count(group.tenants), first: localTime(group.first_at), last: localTime(group.last_at),
+    };
+    return question(verb, group.count, facts, (panel) => (verb === 'Retry' ? retryAll(panel, queue, counted) : purgeAll(queue, counted)));
+  }, 'Counting…');
 }
+
+/** @type {(summary: DeadSummary) => string} */
+function tenantsOf({ groups, groups_total: total }) {
+  const keys = [...new Set(groups.flatMap((group) => group.keys))].sort();
+  const more = keys.length > TENANTS_NAMED || groups.some((group) => group.tenants > group.keys.length);
+  return keys.slice(0, TENANTS_NAMED).map(keyName).join(', ') + (more ? ' and more' : '') + (!more && total > groups.length ? ', and maybe more' : '');
+}
+
+/**
+ * Counts the dead letters of a tenant or of a reason, and offers to retry those that it has counted.
+ * @type {(panel: Panel, queue: string, filter: { key: string } | { reason: string }) => Promise<void>}
+ */
+export const askToRetryAll = (panel, queue, filter) => panel.load(async () => {
+  let summary = await summarize(queue, filter);
+  if (!summary.matched) return nothingLeft(panel.title);
+  const latest = Math.max(...summary.groups.map((group) => Date.parse(group.last_at)));
+  const isCut = summary.groups_total > summary.groups.length; // the latest death may be in a group that is not listed
+  const counted = { ...filter, until: new Date(isCut ? Math.max(latest + 1, Date.now()) : latest + 1).toISOString() };
+  if (isCut) summary = await summarize(queue, counted);
+  const facts = { queue, ...('reason' in filter ? { reason: filter.reason.replace('_', ' '), tenants: tenantsOf(summary) } : { tenant: keyName(filter.key) }) };
+  return question('Retry', summary.matched, facts, () => retryAll(panel, queue, counted));
+}, 'Counting…');
 
 /** @type {(queue: string, seqs: number[]) => Promise<string>} */
 async function retrySome(queue, seqs) {
   const { retried, failed } = await call('POST', `${queue}/dead/retry`, { seqs });
-  return `${plural(retried, 'job')} put back.${failed.length ? ` Not all: ${failed[0].error.message}` : ''}`;
+  return outcome(`${plural(retried, 'job')} put back.`, failed[0]?.error.message);
 }
 
 /** One that cannot be deleted does not keep the others. @type {(queue: string, seqs: number[]) => Promise<string>} */
@@ -87,5 +123,5 @@ const deleteSome = (queue, seqs) => deleting(async (deleted) => {
   if (failure) throw failure.reason;
 });
 
-/** @type {(verb: Verb, queue: string, seqs: number[]) => void} */
-export const repairSelection = (verb, queue, seqs) => confirmRepair(verb, seqs.length, { queue }, () => (verb === 'Retry' ? retrySome : deleteSome)(queue, seqs));
+/** @type {(verb: Verb, queue: string, seqs: number[]) => Panel} */
+export const repairSelection = (verb, queue, seqs) => open(question(verb, seqs.length, { queue }, () => (verb === 'Retry' ? retrySome : deleteSome)(queue, seqs)));

@@ -10,6 +10,7 @@ import { button } from './parts.js';
  * @property {(row: T) => Child | Child[]} cell
  * @property {string} [kind] classes: num, name, wide, act, or minor for a column that phones leave out
  * @property {(row: T) => number | string} [sort]
+ * @property {{ active: boolean, toggle: () => void }} [ranking] an order that the agent makes, the largest first, of more rows than the table has
  */
 
 /** The chosen order of each table. @type {Map<string, { by: string, up: boolean }>} */
@@ -19,7 +20,8 @@ const orders = new Map();
 export const figure = (name, value, format, kind = '') => ({ name, kind: `num.${kind}`, sort: value, cell: (row) => format(value(row)) });
 
 /** Clicks go through the natural order, its reverse, and the agent's order. @type {<T>(id: string, column: Column<T>) => HTMLElement} */
-function head(id, { name, kind = '', sort }) {
+function head(id, { name, kind = '', sort, ranking }) {
+  if (ranking) return h(`th.${kind}`, { scope: 'col', 'aria-sort': ranking.active ? 'descending' : 'none' }, button(name, ranking.toggle, 'sort'));
   if (!sort) return h(`th.${kind}`, { scope: 'col' }, name);
   const order = orders.get(id);
   const natural = kind === 'name';

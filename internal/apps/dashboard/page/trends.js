@@ -4,7 +4,7 @@
 import { Chart } from './chart.js';
 import { lastHour } from './data.js';
 import { card, pausedJobs, retrying } from './parts.js';
-import { count, keyName, percent, rate, short, span } from './words.js';
+import { count, keyName, percent, rate, roughly, short } from './words.js';
 
 const KEPT_SECONDS = 180;
 const NOISY_COLOUR = '--t1';
@@ -17,15 +17,15 @@ const trends = new Map();
 const seconds = (time) => Date.parse(time) / 1000;
 /** @type {(queue: Queue) => Queue[]} */
 const seenOf = (queue) => trends.get(queue.name)?.seen ?? [];
-/** An older leader measures no time, and deliveries stand in. @type {(queue: Queue, tenant: Tenant) => number} */
-const usedBy = (queue, tenant) => (queue.local ? tenant.share : tenant.work?.time_share) ?? 0;
+/** @type {(tenant: Tenant) => number} */
+const usedBy = (tenant) => tenant.work?.time_share ?? 0;
 /** A tenant without jobs is not listed, but its share of worker time only fades. @type {(queue: Queue) => Map<string, number>} */
 const unlisted = (queue) => new Map(Object.entries(queue.unlisted_time_shares ?? {}).sort(([, a], [, b]) => b - a));
 
 /** @type {(queue: Queue, key: string) => number} */
 function shareOf(queue, key) {
   const tenant = queue.tenants.find((one) => one.key === key);
-  return tenant ? usedBy(queue, tenant) : unlisted(queue).get(key) ?? 0;
+  return tenant ? usedBy(tenant) : unlisted(queue).get(key) ?? 0;
 }
 
 /** @type {(queue: Queue, key: string) => string} */
@@ -47,7 +47,7 @@ export function remember(overview) {
  */
 function recolour(before, queue) {
   /** @type {(tenant: Tenant) => number} */
-  const claim = (tenant) => usedBy(queue, tenant) * (before.has(tenant.key) ? 2 : 1);
+  const claim = (tenant) => usedBy(tenant) * (before.has(tenant.key) ? 2 : 1);
   const ranked = [...queue.tenants].sort((a, b) => Number(b.noisy) - Number(a.noisy) || claim(b) - claim(a));
   const keys = [...new Set([...ranked.map((tenant) => tenant.key), ...before.keys(), ...unlisted(queue).keys()])].slice(0, COLOURS.length);
   const colours = new Map([...before].filter(([key]) => keys.includes(key)));
@@ -79,13 +79,12 @@ export function shareChart(queue) {
   }));
   const others = seen.map((_, i) => (busy[i] ? Math.max(0, series.reduce((left, one) => left - (one.values[i] ?? 0), 1)) : null));
   if (others.some((share) => share !== null && share > 0.005)) series.push({ label: 'all others', colour: '--rest', values: others });
-  const title = queue.local ? 'Share of deliveries' : 'Share of worker time';
-  return chart('Which tenants keep the workers busy.', { title, times: timesOf(queue), series, format: percent, scale: 'share' });
+  return chart('Which tenants keep the workers busy.', { title: 'Share of worker time', times: timesOf(queue), series, format: percent, scale: 'share' });
 }
 
 /** @type {(queue: Queue) => HTMLElement} */
 export const waitChart = (queue) => chart('When a tenant floods the queue, the quiet line should stay low.', {
-  title: 'Wait for a worker', times: timesOf(queue), format: span, scale: 'duration',
+  title: 'Wait for a worker', times: timesOf(queue), format: roughly, scale: 'duration',
   series: [
     { label: 'quiet tenants', colour: '--t2', values: seenOf(queue).map((old) => waitOf(old.quiet)) },
     { label: 'noisy tenants', colour: NOISY_COLOUR, values: seenOf(queue).map((old) => waitOf(old.noisy)) },
@@ -147,7 +146,7 @@ export function tenantCharts(queue, key) {
       ],
     }),
     chart('The wait counts from the publish, so it includes retries.', {
-      title: 'Wait and running time', times, format: span, scale: 'duration',
+      title: 'Wait and running time', times, format: roughly, scale: 'duration',
       series: [
         { label: 'waited', colour: '--t0', values: rows.map(waitOf) },
         { label: 'ran', colour: '--t2', values: rows.map((row) => (row?.work?.measured ? row.work.run_seconds : null)) },

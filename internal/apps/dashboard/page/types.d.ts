@@ -1,4 +1,5 @@
 // The parts of the agent's answers that the page reads. docs/openapi.yaml describes the fields.
+import type { Panel } from './dialog.js';
 
 export interface Work {
   time_share: number; cost_share: number; measured: boolean; failure_rate: number; run_seconds: number;
@@ -21,16 +22,24 @@ export interface Profile {
   pause?: Pause;
   key: string; plan?: string; plan_from?: string; plans?: string[]; weight: number; weight_from: string; paused?: boolean;
   waiting: number; in_flight: number; in_flight_limit?: number; delayed: number; dead: number; budgets: Budget[]; held_back: HeldBack[];
-  schedules?: Schedule[]; more_schedules?: boolean; schedules_error?: string; storage?: Holding[];
+  storage?: Holding[];
 }
-export interface Schedule { name: string; from: string; cron?: string; timezone?: string; every?: string; next_at?: string; last_at?: string; last_error?: string; skipped_at?: string; blocked_by?: string; paused?: Pause; missing?: boolean }
+export interface Schedule {
+  queue: string; key: string; name: string; from: string; cron?: string; timezone?: string; every?: string; next_at?: string; last_at?: string;
+  last_error?: string; skipped_at?: string; blocked_by?: string; paused?: Pause; missing?: boolean;
+}
+export interface SchedulePage { schedules: Schedule[]; more?: boolean }
 export interface WorkerJob { queue: string; seq: number; key: string; id?: string; kind?: string; running_seconds: number; revoked?: string }
 export interface Worker {
   host?: string; pid?: number; no_session?: boolean; connected_seconds: number; slots: number; running: number; acks: number; failures: number; jobs: WorkerJob[];
 }
 export interface Tenants extends Shares { tenants: number; deliveries: number }
 export interface Level extends Figures { priority: number; name?: string; in_flight: number; delayed: number; retrying?: number; paused_jobs?: number; delayed_retries?: number; usage?: { failed: number } }
-export interface DeadLetter { queue: string; seq: number; id?: string; kind?: string; key: string; reason: string; last_error: string; died_at: string }
+export interface DeadLetter {
+  queue: string; seq: number; id?: string; kind?: string; key: string; lock?: string; priority: number; size: number;
+  reason: string; attempts: number; last_error: string; steps_note?: string; enqueued_at: string; died_at: string;
+}
+export interface Payload { data?: string; data_base64?: string; content_type?: string; headers?: Record<string, string> }
 export interface DeadPage { dead: DeadLetter[]; next?: string }
 export interface DeadGroup { id: string; kind: string; error: string; pattern?: string; count: number; tenants: number; keys: string[]; first_at: string; last_at: string }
 export interface DeadSummary { groups: DeadGroup[]; groups_total: number; matched: number }
@@ -39,7 +48,7 @@ export interface Kind { kind: string; paused?: boolean; running: number; started
 export interface Queue extends Figures {
   kinds?: Kind[]; kinds_total?: number; culprit?: { kind: string; says: string; one_tenant?: boolean };
   pause?: Pause; paused_kinds?: (Pause & { kind: string })[];
-  name: string; leader?: string; paused?: boolean; local?: boolean; share_by?: string; slot_remedies?: string; as_of: string; window_seconds: number;
+  name: string; leader?: string; paused?: boolean; share_by?: string; slot_remedies?: string; as_of: string; window_seconds: number;
   in_flight: number; delayed: number; dead: number; levels: Level[]; latest: DeadLetter[] | null;
   tenants: Tenant[]; tenants_active: number; unlisted_time_shares?: Record<string, number>; rest: Tenants; quiet: Tenants; noisy: Tenants;
   held_back: HeldBack[]; warnings?: string[]; problems?: { message: string }[];
@@ -58,7 +67,7 @@ export interface Overview { at: string; status: Status; queues: Queue[]; problem
 export interface Moment { at: string; waiting: number; in_flight: number; delivered_per_second: number; failed_per_second?: number }
 
 export interface Attempt { attempt: number; started_at?: string; ended_at?: string; agent?: string; error?: string }
-export interface Job {
+export interface Job extends Payload {
   queue: string; seq?: number; delayed?: string; id?: string; kind?: string; key: string; priority: number; state: string; reason?: string;
   attempt: number; attempts: Attempt[]; enqueued_at?: string; next_at?: string; ended_at?: string;
   lock?: string; lock_limit?: number; retry?: boolean; retry_of?: number; retry_error?: string;
@@ -68,9 +77,16 @@ export interface Job {
   step_log?: { steps: { name: string; at: string; signal?: boolean; timed_out?: boolean }[]; earlier?: number };
   waiting_for?: { name: string; until: string }[];
 }
-export interface JobPage { jobs: Job[]; next?: string; note?: string; withheld?: boolean; letter_gone?: boolean }
+export interface JobPage { jobs: Job[]; next?: string; note?: string; withheld?: boolean; letter_gone?: boolean; unsearched?: number }
+export interface KeptPayload { missing?: string; celery?: boolean }
 
 /** Content of an element. Strings become text; false and undefined are left out. */
 export type Child = Node | string | false | undefined;
 /** A view with `floating` shows those elements, and the agent's notices, over the bottom of the window instead of above its body. */
 export interface View { title: string; body: Child[]; floating?: Child[] }
+
+/** The one text field of a dialog. Enter in it takes the first choice. */
+export interface Field { id: string; label: string; value?: string }
+/** A button's label, and its action. That gets the field's text, and returns what to say, or nothing if it was not done. `step` sets the third part. */
+export type Choice = [string, (typed: string, panel: Panel) => Promise<string | void> | void, boolean?];
+export interface Content { title: string; facts?: Record<string, string | number>; payload?: string; field?: Field; says?: string; choices?: Choice[] }

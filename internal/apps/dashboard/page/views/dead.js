@@ -1,12 +1,12 @@
 // A queue's dead letters: the groups of their errors, and a list to select from. The filters and the page are part of the address.
-/** @import { Child, DeadGroup, DeadLetter, DeadSummary } from '../types.js' */
+/** @import { Child, DeadGroup, DeadLetter, DeadSummary, Queue } from '../types.js' */
 /** @import { Verb } from '../repairs.js' */
-import { openDead } from '../acts.js';
-import { findDeadGroups, findDeadLetters } from '../data.js';
-import { byId, h, redraw } from '../dom.js';
+import { findDeadGroups, findDeadLetters, forget } from '../data.js';
+import { h, redraw } from '../dom.js';
 import { go, hereWith, jobLink, queueURL, tenantLink } from '../links.js';
-import { between, button, card, empty, isViewer, notice, tab } from '../parts.js';
-import { groupError, refresh, repairGroup, repairSelection } from '../repairs.js';
+import { between, button, card, empty, isOperator, isViewer, notice, tab } from '../parts.js';
+import { openDead } from '../payloads.js';
+import { groupError, repairGroup, repairSelection } from '../repairs.js';
 import { figure, table } from '../table.js';
 import { count, plural, short, visible } from '../words.js';
 import { errorLine, kindColumn } from './jobs.js';
@@ -58,6 +58,11 @@ function errorFilter(text) {
   return form;
 }
 
+function refresh() {
+  forget();
+  redraw();
+}
+
 /** @type {(queue: string, filters: Record<string, string>, now: string) => HTMLElement} */
 function groupCard(queue, filters, now) {
   const { value: summary, error } = findDeadGroups(queue, { ...filters, max: GROUPS_SHOWN });
@@ -80,34 +85,28 @@ function checkbox(label, seqs) {
   return box;
 }
 
-/** The dialog may retry or delete the dead letter, so the page is read again afterwards. @type {(letter: DeadLetter) => Promise<void>} */
-function showLetter(letter) {
-  byId('act').addEventListener('close', refresh, { once: true });
-  return openDead(letter);
-}
-
-/** @type {(queue: string, letters: DeadLetter[], now: string) => Child[]} */
+/** @type {(queue: Queue, letters: DeadLetter[], now: string) => Child[]} */
 function selectableLetters(queue, letters, now) {
   const seqs = letters.map((d) => d.seq);
   const chosen = seqs.filter((seq) => selected.has(seq));
   return [
     h('div.toolbar.act', {},
       h('label', {}, checkbox('Select all on this page', seqs), chosen.length ? `${count(chosen.length)} selected` : 'Select all on this page'),
-      chosen.length > 0 && h('div.choices', {}, ...repairButtons((verb) => repairSelection(verb, queue, chosen), ' selected'))),
+      chosen.length > 0 && h('div.choices', {}, ...repairButtons((verb) => repairSelection(verb, queue.name, chosen), ' selected'))),
     table('letters', letters, [
       { name: 'Job', kind: 'name', cell: (d) => [checkbox(`Select dead letter ${d.seq}`, [d.seq]), jobLink(d)] },
       ...kindColumn(letters),
-      { name: 'Tenant', cell: (d) => tenantLink(queue, d.key) },
+      { name: 'Tenant', cell: (d) => tenantLink(d.queue, d.key) },
       { name: 'Died', cell: (d) => `${between(d.died_at, now)} ago` },
       { name: 'Last error', kind: 'wide', cell: (d) => errorLine(d.last_error || d.reason.replace('_', ' ')) },
-      { name: 'Act', kind: 'act', cell: (d) => button('Open', () => showLetter(d)) },
+      { name: 'Act', kind: 'act', cell: (d) => button('Open', () => openDead(queue, d.seq)) },
     ], (d) => ({ 'data-row': String(d.seq) })),
   ];
 }
 
-/** @type {(queue: string, filters: Record<string, string>, after: string, now: string) => Child} */
+/** @type {(queue: Queue, filters: Record<string, string>, after: string, now: string) => Child} */
 function letterCard(queue, filters, after, now) {
-  const { value: page, error } = findDeadLetters(queue, { ...filters, after, max: LETTERS_SHOWN });
+  const { value: page, error } = findDeadLetters(queue.name, { ...filters, after, max: LETTERS_SHOWN });
   if (page?.dead.length === 0 && !after) return false;
   return card('Dead letters', 'The oldest first.',
     error ? notice(error, 'bad') : !page && empty('Looking…'),
@@ -117,12 +116,12 @@ function letterCard(queue, filters, after, now) {
       page?.next && h('a', { href: hereWith({ after: page.next }), rel: 'next' }, 'Next page')));
 }
 
-/** Errors are the app's data, so only operators and viewers get the groups. @type {(queue: string, query: Record<string, string>, now: string) => Child[]} */
+/** Errors are the app's data, so only operators and viewers get the groups. @type {(queue: Queue, query: Record<string, string>, now: string) => Child[]} */
 export function deadLetterCards(queue, { since, group, error, after = '' }, now) {
-  if (!document.body.classList.contains('may-act') && !isViewer()) {
+  if (!isOperator() && !isViewer()) {
     return [card('Errors', '', h('p.empty', {}, 'To see errors and to retry or delete jobs, open the link that fairlead dashboard prints. ',
-      h('a', { href: `${queueURL(queue)}/jobs?state=dead` }, 'List the dead jobs')))];
+      h('a', { href: `${queueURL(queue.name)}/jobs?state=dead` }, 'List the dead jobs')))];
   }
   const filters = { ...(since && { since }), ...(group && { group }), ...(error && { error }) };
-  return [groupCard(queue, filters, now), letterCard(queue, filters, after, now)];
+  return [groupCard(queue.name, filters, now), letterCard(queue, filters, after, now)];
 }

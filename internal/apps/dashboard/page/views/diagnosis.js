@@ -6,6 +6,8 @@ import { tenantLink } from '../links.js';
 import { button, pauseSentence } from '../parts.js';
 import { count, percent, plural, span, visible } from '../words.js';
 
+const TENANTS_NAMED = 3;
+
 /** The subject keeps a button from being reused for another kind or tenant. @type {(classes: string, subject: string, words: Child[], action: Child) => HTMLElement} */
 const banner = (classes, subject, words, action) => h(`p.${classes}.with-action`, { 'data-row': subject }, h('span', {}, ...words), action);
 
@@ -19,14 +21,22 @@ function kindButton(queue, kind) {
   return button(`${paused ? 'Resume' : 'Pause'} this kind…`, () => changeKind(queue, { kind, running, paused }), paused ? 'act' : 'act.primary');
 }
 
+/** Names the first few noisy tenants, and counts the others. @type {(queue: Queue) => Child[]} */
+function noisyNames({ name, tenants, noisy }) {
+  const links = tenants.filter((tenant) => tenant.noisy).slice(0, TENANTS_NAMED).map((tenant) => tenantLink(name, tenant.key));
+  const others = noisy.tenants - links.length;
+  const names = others > 0 ? [...links, plural(others, links.length ? 'more tenant' : 'tenant')] : links;
+  return names.flatMap((one, i) => [i > 0 && (i === names.length - 1 ? ' and ' : ', '), one]);
+}
+
 /** Says who is noisy, and what that means for the others. @type {(queue: Queue, ...lead: Child[]) => HTMLElement} */
 function tenantVerdict(queue, ...lead) {
   const { noisy, quiet } = queue;
   const only = noisy.tenants === 1 && queue.tenants.find((tenant) => tenant.noisy);
-  const who = only ? [tenantLink(queue.name, only.key), ' is'] : [`${plural(noisy.tenants, 'tenant')} are`];
+  const who = [...noisyNames(queue), noisy.tenants === 1 ? ' is' : ' are'];
   const time = noisy.work?.time_share ?? 0;
   const shared = queue.share_by === 'cost' ? `${percent(noisy.work?.cost_share ?? 0)} of the cost` : `${percent(noisy.share)} of the deliveries`;
-  const used = !queue.local && (time >= noisy.fair_share || queue.share_by === 'time') ? `${percent(time)} of the worker time` : shared;
+  const used = time >= noisy.fair_share || queue.share_by === 'time' ? `${percent(time)} of the worker time` : shared;
   const remedies = queue.slot_remedies ? ` If slow jobs hold the slots, ${queue.slot_remedies}.` : '';
   const others = quiet.deliveries
     ? ` Quiet tenants wait ${span(quiet.waited_seconds)} on average.`

@@ -1,43 +1,69 @@
 // One job: what happened to it, and why does it still wait?
 /** @import { Child, Job, JobPage, Overview, Queue, View } from '../types.js' */
-import { call, open, openDead, openPayload, retryOne, tell } from '../acts.js';
-import { findJobs, FRESH } from '../data.js';
-import { h, redraw } from '../dom.js';
+import { call, NoAnswer, retryOne } from '../acts.js';
+import { findJobs, findKeptPayload, FRESH } from '../data.js';
+import { open, Panel } from '../dialog.js';
+import { h } from '../dom.js';
 import { go, jobName, jobURL, kindLink, queueLink, queueURL, tenantLink } from '../links.js';
-import { block, button, card, empty, facts, heading, isViewer, levelName, notice } from '../parts.js';
+import { block, button, card, empty, facts, heading, isOperator, isViewer, levelName, notice } from '../parts.js';
+import { openDead, payloadContent } from '../payloads.js';
 import { count, keyName, visible } from '../words.js';
 import { jobTable, stateBadges, TONES } from './jobs.js';
 import { estimatedPlace, estimatedStart, hasEnded, loggedSteps, storedSteps, summary, timeline } from './story.js';
 
 const JOBS_PER_PAGE = 25; // as in the list that led to the job
+const MOST_PAGES = 25; // in which a delayed job is looked for
 const STEP_TIMES = 'A step is shown at its end, and a sleep at its start.'; // a sleep is stored when it begins
 
-let acting = false; // a second click does nothing
+/** The actions that are under way, by their titles. A second click on one does nothing. @type {Set<string>} */
+const acting = new Set();
 
-/** @type {(label: string, act: () => Promise<void>, classes: string) => HTMLElement} */
-const action = (label, act, classes) => button(label, async () => {
-  if (acting) return;
-  acting = true;
-  await act().catch((error) => tell('That did not work', error.message));
-  acting = false;
-  redraw();
+/** A button that acts without a dialog. A notice shows its state. @type {(label: string, job: Job, act: (job: Job) => Promise<void>, classes: string) => HTMLElement} */
+const action = (label, job, act, classes) => button(label, async () => {
+  const title = `${label.replace('…', '')}: job ${jobName(job)} of ${job.queue}`;
+  const name = `${title} ${job.seq ?? job.delayed}`;
+  if (acting.has(name)) return;
+  acting.add(name);
+  await new Panel({ title }).run(() => act(job));
+  acting.delete(name);
 }, classes);
 
-/** A retried dead letter is a new job, so the page follows it. @type {(job: Job) => Promise<void>} */
+/** A retried dead letter is a new job, so the page follows it, unless the user has moved on. @type {(job: Job) => Promise<void>} */
 async function retry({ queue, seq }) {
+  const page = location.href;
   const next = await retryOne(queue, seq);
-  go(next ? jobURL(queue, next) : `${queueURL(queue)}/jobs`);
+  if (location.href === page) go(next ? jobURL(queue, next) : `${queueURL(queue)}/jobs`);
 }
 
-/** The dialog removes its button at the first click, so a double click makes one copy. @type {(job: Job) => void} */
-const rerun = (job) => open(`Run job ${jobName(job)} again`, {
-  tenant: keyName(job.key),
-  effect: 'A copy with the same id and payload runs from the start. The copy of a Celery task continues its chain, and overwrites its result.',
-}, '', [['Run again', async () => {
-  const copy = await call('POST', `${job.queue}/rerun`, { seq: job.seq });
-  go(jobURL(job.queue, copy.seq));
-  return `Its copy is job ${copy.seq}.`;
-}]]);
+/**
+ * Copies a job. A token marks the copy. The tab keeps that token until it learns the outcome, so a second try finds the first copy.
+ * @type {(job: Job) => Promise<{ seq: number, duplicate?: boolean }>}
+ */
+async function copyOnce({ queue, seq, enqueued_at: published }) {
+  const name = `rerun ${queue} ${seq} ${published}`;
+  const earlier = sessionStorage.getItem(name);
+  const token = earlier ?? crypto.getRandomValues(new BigUint64Array(1))[0].toString(36);
+  sessionStorage.setItem(name, token);
+  const copy = await call('POST', `${queue}/rerun`, { seq, token, resume: earlier !== null }).catch((error) => {
+    throw error instanceof NoAnswer ? new Error(`${error.message} Try again: that makes no second copy.`) : error;
+  });
+  sessionStorage.removeItem(name);
+  return copy;
+}
+
+/** @type {(job: Job, isCelery?: boolean) => unknown} */
+const rerun = (job, isCelery) => open({
+  title: `Run job ${jobName(job)} again`,
+  facts: {
+    tenant: keyName(job.key),
+    effect: `A copy with the same id and payload runs from the start.${isCelery ? ' The copy of a Celery task continues its chain, and overwrites its result.' : ''}`,
+  },
+  choices: [['Run again', async (_, panel) => {
+    const copy = await copyOnce(job);
+    if (panel.shown) go(jobURL(job.queue, copy.seq));
+    return `${copy.duplicate ? 'The earlier try had worked. ' : ''}Its copy is job ${copy.seq}.`;
+  }]],
+});
 
 /** @type {(job: Job) => Promise<void>} */
 async function cancel(job) {
@@ -70,7 +96,7 @@ async function withPayload({ queue, seq, delayed }) {
   if (query.get('state') === 'all') query.delete('state');
   query.set('payload', 'true');
   query.set('max', String(JOBS_PER_PAGE));
-  for (let pages = 0; pages < JOBS_PER_PAGE; pages++) { // large payloads can make the pages shorter
+  for (let pages = 0; pages < MOST_PAGES; pages++) { // large payloads can make the pages shorter
     /** @type {JobPage} */
     const page = await call('GET', `${queue}/jobs?${query}`);
     const found = page.jobs.find((job) => job.delayed === delayed);
@@ -81,24 +107,33 @@ async function withPayload({ queue, seq, delayed }) {
 }
 
 /** @type {(job: Job) => Promise<void>} */
-async function showPayload(job) {
-  const found = await withPayload(job);
-  if (!found || !('data' in found || 'data_base64' in found)) {
-    tell(`Payload of job ${jobName(job)}`, found?.payload_note ? `There is none to show: ${found.payload_note}.` : 'The job has just ended or moved, so its payload was not found.');
-    return;
-  }
-  openPayload(jobName(job), found);
+function showPayload(job) {
+  const title = `Payload of job ${jobName(job)}`;
+  return open({ title }).load(async () => {
+    const found = await withPayload(job);
+    if (found && ('data' in found || 'data_base64' in found)) return payloadContent(title, found);
+    return { title, says: found?.payload_note ? `There is none to show: ${found.payload_note}.` : 'The job has just ended or moved, so its payload was not found.' };
+  });
 }
 
-/** @type {(job: Job, page: JobPage) => Child[]} */
-function actions(job, page) {
+/** Both need a payload that the history keeps. @type {(job: Job, payload: HTMLElement) => Child[]} */
+function doneActions(job, payload) {
+  if (!isOperator()) return [h('span.hint', {}, 'To see its payload or run it again, ', ...howToAct())];
+  const { value: kept, error } = findKeptPayload(job.queue, job.seq ?? 0);
+  if (!kept) return [error && h('span.hint', {}, error)];
+  if (kept.missing) return [h('span.hint', {}, `It cannot run again: ${kept.missing}.`)];
+  return [payload, button('Run again…', () => rerun(job, kept.celery))];
+}
+
+/** @type {(queue: Queue, job: Job, page: JobPage) => Child[]} */
+function actions(queue, job, page) {
   if (page.letter_gone) return [h('span.hint', {}, 'Its dead letter was retried, removed or not kept.')];
   const hint = h('span.hint.look-only', {}, `To ${hasEnded(job) ? 'retry' : 'cancel'} it, `, ...howToAct());
-  const payload = action('Payload…', () => showPayload(job), 'act');
-  if (!hasEnded(job)) return [hint, payload, canWake(job) && action('Run now', () => wake(job), 'act.primary'), action('Cancel…', () => cancel(job), 'act.danger')];
-  if (job.state === 'done') return [h('span.hint.look-only', {}, 'To see its payload or run it again, ', ...howToAct()), payload, button('Run again…', () => rerun(job))];
+  const payload = button('Payload…', () => showPayload(job));
+  if (!hasEnded(job)) return [hint, payload, canWake(job) && action('Run now', job, wake, 'act.primary'), action('Cancel…', job, cancel, 'act.danger')];
+  if (job.state === 'done') return doneActions(job, payload);
   if (job.state !== 'dead' && !job.reason) return [];
-  return [hint, button('Payload…', () => openDead({ queue: job.queue, seq: job.seq })), action('Retry', () => retry(job), 'act.primary')];
+  return [hint, button('Payload…', () => openDead(queue, job.seq ?? 0)), action('Retry', job, retry, 'act.primary')];
 }
 
 /** @type {(job: Job, page: JobPage) => Child[]} */
@@ -121,13 +156,25 @@ function namesakes({ queue, id, key, seq, delayed }, now) {
 /** @type {(job: Job) => Child} */
 const holderLink = ({ queue, held_back: held }) => held?.holder !== undefined && h('span', {}, ' ', h('a', { href: jobURL(queue, held.holder) }, 'Show the holder'));
 
+/** Returns the page that has the job. A delayed job can be on a later page of its list. @type {(query: Record<string, string>) => ReturnType<typeof findJobs>} */
+function pageWith(query) {
+  let answer = findJobs(query, FRESH.live);
+  for (let pages = 1; pages < MOST_PAGES && answer.value?.next && !answer.value.jobs.some((job) => job.delayed === query.handle); pages++) {
+    answer = findJobs({ ...query, after: answer.value.next });
+  }
+  return answer;
+}
+
 /** The query has a seq, or the handle of a delayed job and its list. @type {(overview: Overview, queue: Queue, query: Record<string, string>) => View} */
 export function jobView({ at }, queue, query) {
-  const { value: page, error } = findJobs({ ...query, queue: queue.name }, FRESH.live);
+  const { value: page, error } = pageWith({ ...query, queue: queue.name });
   const job = page?.jobs.find((one) => query.seq || one.delayed === query.handle);
   if (!page || !job) {
     const title = query.seq ? `#${query.seq}` : 'Delayed job';
-    const gone = query.seq ? `This job has ended or never existed: ${page?.note}.` : 'This job is no longer delayed: it has entered its queue, or was cancelled.';
+    const notDelayed = page?.next
+      ? 'This job has no id, and too many delayed jobs come before it to look it up here. The command "fairlead jobs" lists all.'
+      : 'This job is no longer delayed: it has entered its queue, or was cancelled.';
+    const gone = query.seq ? `This job has ended or never existed: ${page?.note}.` : notDelayed;
     return { title, body: [heading([queueLink(queue.name)], title), error ? notice(error, 'bad') : h('p.verdict', {}, page ? gone : 'Looking…')] };
   }
   if (job.seq && !query.seq) history.replaceState(null, '', jobURL(queue.name, job.seq));
@@ -146,7 +193,7 @@ export function jobView({ at }, queue, query) {
   return {
     title: jobName(job),
     body: [
-      heading([queueLink(queue.name), tenantLink(queue.name, job.key)], jobName(job), stateBadges(job), actions(job, page)),
+      heading([queueLink(queue.name), tenantLink(queue.name, job.key)], jobName(job), stateBadges(job), actions(queue, job, page)),
       error && notice(error, 'bad'),
       h(`p.verdict.${job.paused ? '' : TONES[job.state] ?? ''}`, {}, summary(job, queue, at), holderLink(job)),
       h('div.pair.uneven', {}, h('div', {}, card('Timeline', '', timeline(job, at)), ...results(job, page)), card('Details', '', details)),

@@ -1,15 +1,18 @@
 // Lists of jobs. The state, the kind and the page are part of the address.
 /** @import { Child, Job, Queue } from '../types.js' */
 /** @import { Column } from '../table.js' */
-import { findJobs } from '../data.js';
+import { findJobs, FRESH } from '../data.js';
 import { h } from '../dom.js';
 import { go, hereWith, jobLink, kindLink, queueLink, tenantLink } from '../links.js';
-import { badge, between, button, card, delayedRetries, empty, notice, tab } from '../parts.js';
+import { badge, between, card, delayedRetries, duration, empty, notice, tab } from '../parts.js';
 import { table } from '../table.js';
 import { short, visible } from '../words.js';
+import { periodChoices } from './period.js';
 
 /** What a list shows unless its address names a state, in this order. */
 const UNFINISHED = ['running', 'waiting', 'retrying', 'paused', 'delayed'];
+
+const SLOWEST_SHOWN = '50';
 
 /** The states of a job, with their colours. @type {Record<string, string>} */
 export const TONES = {
@@ -40,16 +43,16 @@ function runTime({ ended_at: ended, attempts }) {
   const last = attempts.at(-1);
   if (!ended || !last?.started_at || !last.ended_at) return '–';
   const milliseconds = Math.max(Date.parse(last.ended_at) - Date.parse(last.started_at), 0);
-  return milliseconds < 1000 ? `${milliseconds} ms` : between(last.started_at, last.ended_at);
+  return milliseconds < 1000 ? `${milliseconds} ms` : duration(last.started_at, last.ended_at);
 }
 
-/** The columns of the jobs' ends and of their last attempts' durations, if any has ended. @type {(jobs: Job[], now: string) => Column<Job>[]} */
-const endColumns = (jobs, now) => (jobs.some((job) => job.ended_at)
-  ? [{ name: 'Ended', kind: 'minor', cell: (job) => (job.ended_at ? `${between(job.ended_at, now)} ago` : '–') }, { name: 'Ran', cell: runTime }]
+/** The columns of the jobs' ends and of their last attempts' durations, if any has ended. @type {(jobs: Job[], now: string, ranking: Column<Job>['ranking']) => Column<Job>[]} */
+const endColumns = (jobs, now, ranking) => (jobs.some((job) => job.ended_at)
+  ? [{ name: 'Ended', kind: 'minor', cell: (job) => (job.ended_at ? `${between(job.ended_at, now)} ago` : '–') }, { name: 'Ran', cell: runTime, ranking }]
   : []);
 
-/** @type {(jobs: Job[], now: string) => HTMLElement} */
-export const jobTable = (jobs, now) => table('jobs', jobs, [
+/** @type {(jobs: Job[], now: string, options?: { id?: string, ranking?: Column<Job>['ranking'] }) => HTMLElement} */
+export const jobTable = (jobs, now, { id = 'jobs', ranking } = {}) => table(id, jobs, [
   { name: 'Job', kind: 'name', cell: jobLink },
   ...kindColumn(jobs),
   { name: 'State', cell: stateBadges },
@@ -57,7 +60,7 @@ export const jobTable = (jobs, now) => table('jobs', jobs, [
   { name: 'Tenant', cell: (job) => tenantLink(job.queue, job.key) },
   { name: 'Published', cell: (job) => (job.enqueued_at ? `${between(job.enqueued_at, now)} ago` : '–') },
   ...dueColumn(jobs, now),
-  ...endColumns(jobs, now),
+  ...endColumns(jobs, now, ranking),
   { name: 'Attempts', kind: 'minor', cell: (job) => String(job.attempt) },
   { name: 'Last error', kind: 'wide', cell: (job) => errorLine(job.attempts.findLast((attempt) => attempt.error)?.error ?? job.retry_error ?? '') },
 ], (job) => ({ 'data-row': `${job.queue} ${job.seq ?? job.delayed}` }));
@@ -78,12 +81,17 @@ function unfinished(query, now) {
   ];
 }
 
+/** The address of the same list in its other order. @type {(query: Record<string, string>) => string} */
+const otherOrder = ({ state, slowest }) => hereWith({ state, slowest: slowest ? '' : SLOWEST_SHOWN, after: '' });
+
 /** One page of one state, or of all. @type {(query: Record<string, string>, now: string) => Child[]} */
 function onePage(query, now) {
-  const { value: page, error } = findJobs(query);
+  const { value: page, error } = findJobs(query, query.slowest ? FRESH.rare : FRESH.list); // the agent reads the whole period for the slowest
+  const ranking = { active: Boolean(query.slowest), toggle: () => go(otherOrder(query)) };
   return [
+    query.slowest && h('p.hint', {}, `The ended jobs that ran longest in the whole period, at most ${visible(query.slowest)}.`),
     error ? notice(error, 'bad') : !page && empty('Looking…'),
-    page && (page.jobs.length ? jobTable(page.jobs, now) : empty(page.note ? `No jobs; ${page.note}.` : 'No jobs.')),
+    page && (page.jobs.length ? jobTable(page.jobs, now, { ranking }) : empty(page.note ? `No jobs; ${page.note}.` : 'No jobs.')),
     page?.note && page.jobs.length > 0 && h('p.hint', {}, `Note: ${page.note}.`),
     h('nav.chips', { 'aria-label': 'Pages' },
       query.after && h('a', { href: hereWith({ after: '' }) }, 'First page'),
@@ -98,26 +106,20 @@ function retriesHint(queue, { retries, state }) {
     h('a', { href: hereWith({ state: 'delayed', retries: 'true', after: '' }) }, 'Show those retries'));
 }
 
-/** Selects ended jobs by the time of their end. @type {(query: Record<string, string>) => HTMLElement} */
-const periodChoice = (query) => h('nav.chips', { 'aria-label': 'Period' }, ...['since', 'until'].map((bound) => (
-  button(`Ended ${bound}${query[bound] ? ` ${visible(query[bound])}` : '…'}`, () => {
-    const time = prompt(`Ended ${bound}: a time such as 2027-01-04T09:00:00Z, or 2h for two hours ago. Leave it empty for no bound.`, query[bound] ?? '');
-    if (time !== null) go(hereWith({ [bound]: time.trim(), after: '' }));
-  }, 'period'))));
-
 /** @type {(state: string) => boolean} */
 const listsEnded = (state) => state !== '' && !UNFINISHED.includes(state);
 
 /** A list opens on the unfinished jobs, but that of an id on all. @type {(queue: Queue, query: Record<string, string>, now: string) => HTMLElement} */
 export function jobList(queue, query, now) {
-  const shown = query.state || (query.id || query.after || query.since || query.until ? 'all' : '');
+  const shown = query.state || (query.id || query.after || query.since || query.until || query.slowest ? 'all' : '');
   const states = [...(query.id ? [] : ['']), 'all', ...Object.keys(TONES)];
   const asked = { ...query, queue: queue.name };
   return card('Jobs', query.id ? `With the id ${visible(query.id)}.` : '',
     query.kind && h('p.hint', {}, 'Of the kind ', h('bdi', {}, visible(query.kind)), '. ', h('a', { href: hereWith({ kind: '', after: '' }) }, 'Show all kinds')),
     retriesHint(queue, query),
     h('nav.chips', { 'aria-label': 'State' }, ...states.map((state) => (
-      tab(hereWith({ state, after: '', ...(!listsEnded(state) && { since: '', until: '' }) }), state || 'unfinished', state === shown)))),
-    listsEnded(shown) && periodChoice(query),
+      tab(hereWith({ state, after: '', ...(!listsEnded(state) && { since: '', until: '', slowest: '' }) }), state || 'unfinished', state === shown)))),
+    listsEnded(shown) && h('nav.chips', { 'aria-label': 'Period and order' },
+      ...periodChoices(asked), tab(otherOrder({ ...query, state: shown }), 'longest first', Boolean(query.slowest))),
     ...(shown ? onePage({ ...asked, state: shown }, now) : unfinished(asked, now)));
 }

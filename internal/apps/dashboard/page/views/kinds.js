@@ -23,6 +23,6 @@ export function kindTable(queue) {
     figure('Worker time', (k) => k.share, percent),
     { name: 'Failed', kind: 'num', sort: (k) => k.failure_rate, cell: (k) => failureRate(work(k)) },
     { name: 'Ran', kind: 'num', sort: (k) => k.mean_seconds, cell: (k) => runningTime(work(k)) },
-    { name: 'Act', kind: 'act', cell: (k) => k.kind !== OTHER && button(k.paused ? 'Resume…' : 'Pause…', () => changeKind(queue, k)) },
+    { name: 'Act', kind: 'act', cell: (k) => k.kind !== OTHER && button(k.paused ? 'Resume…' : 'Pause…', () => changeKind(queue, k), 'act', 'pause') },
   ], (k) => ({ 'data-row': k.kind })));
 }

@@ -1,12 +1,12 @@
 // The first page: is anything wrong, and in which queue?
 /** @import { Overview, Queue, View } from '../types.js' */
-import { openDead } from '../acts.js';
 import { h } from '../dom.js';
 import { jobLink, queueLink, queueURL, tenantLink } from '../links.js';
 import {
   between, button, card, delayed, donePerSecond, failingNotice, failureRate, oldest, pausedColumn, queueBadges, retryingColumn,
   runningTime, tiles,
 } from '../parts.js';
+import { openDead } from '../payloads.js';
 import { figure, table } from '../table.js';
 import { count, rate, span } from '../words.js';
 import { verdicts } from './diagnosis.js';
@@ -34,7 +34,8 @@ const queueTable = ({ queues, at }) => table('queues', queues, [
 
 /** @type {(overview: Overview) => HTMLElement | false} */
 function deadLetters({ queues, at }) {
-  const latest = queues.flatMap((q) => q.latest ?? []).sort((a, b) => Date.parse(b.died_at) - Date.parse(a.died_at)).slice(0, DEAD_SHOWN);
+  const latest = queues.flatMap((q) => (q.latest ?? []).map((letter) => ({ ...letter, owner: q })))
+    .sort((a, b) => Date.parse(b.died_at) - Date.parse(a.died_at)).slice(0, DEAD_SHOWN);
   return latest.length > 0 && card('Latest dead letters', 'These jobs will not run again unless you retry them.', table('dead', latest, [
     { name: 'Job', kind: 'name', cell: jobLink },
     ...kindColumn(latest),
@@ -42,7 +43,7 @@ function deadLetters({ queues, at }) {
     { name: 'Tenant', cell: (d) => tenantLink(d.queue, d.key) },
     { name: 'Died', cell: (d) => `${between(d.died_at, at)} ago` },
     { name: 'Last error', kind: 'wide', cell: (d) => errorLine(d.last_error || d.reason.replace('_', ' ')) },
-    { name: 'Act', kind: 'act', cell: (d) => button('Open', () => openDead(d)) },
+    { name: 'Act', kind: 'act', cell: (d) => button('Open', () => openDead(d.owner, d.seq)) },
   ], (d) => ({ 'data-row': `${d.queue} ${d.seq}` })));
 }
 

@@ -14,6 +14,7 @@ import { deadLetterCards } from './dead.js';
 import { pausedKindNotices, verdicts } from './diagnosis.js';
 import { jobList } from './jobs.js';
 import { kindTable } from './kinds.js';
+import { ownSchedulesCard } from './schedules.js';
 import { tenantTable } from './tenant.js';
 
 const LIMITS_SHOWN = 5;
@@ -36,7 +37,7 @@ function titleAndTabs(queue, badges) {
   const tabs = { Summary: url, Jobs: `${url}/jobs`, 'Dead letters': `${url}/dead` };
   const sharing = badge(queue.share_by ? `fair share by ${queue.share_by}` : 'in order of arrival');
   return [
-    heading([], queue.name, [sharing, ...badges], [button(queue.paused ? 'Resume the queue…' : 'Pause the queue…', () => changeQueue(queue))]),
+    heading([], queue.name, [sharing, ...badges], [button(queue.paused ? 'Resume the queue…' : 'Pause the queue…', () => changeQueue(queue), 'act', 'pause')]),
     h('nav.tabs', { 'aria-label': 'Queue' }, ...Object.entries(tabs).map(([name, href]) => tab(href, name, location.pathname === href))),
   ];
 }
@@ -92,6 +93,7 @@ export const queueView = (overview, queue) => ({
     h('div.pair', {}, shareChart(queue), waitChart(queue)),
     tenantTable(queue),
     queue.levels.length > 1 && card('Priority levels', '', levelTable(queue)),
+    ownSchedulesCard({ queue: queue.name }, overview.at),
     eventCard(overview, queue),
   ],
 });
@@ -105,6 +107,6 @@ export const queueJobsView = (overview, queue, query) => ({ title: `Jobs of ${qu
  */
 export const queueDeadView = (overview, queue, query) => ({
   title: `Dead letters of ${queue.name}`,
-  body: [...titleAndTabs(queue, []), ...deadLetterCards(queue.name, query, overview.at)],
+  body: [...titleAndTabs(queue, []), ...deadLetterCards(queue, query, overview.at)],
   floating: [h('div.choices', {}, ...queueBadges(queue, overview.at)), ...queueNotices(overview, queue)],
 });

@@ -1,6 +1,9 @@
-// The schedules of a tenant.
-/** @import { Child, Profile, Schedule } from '../types.js' */
+// The schedules of a queue, of a tenant, or of a search.
+/** @import { Child, Schedule, SchedulePage } from '../types.js' */
+/** @import { Column } from '../table.js' */
 import { changeSchedule } from '../acts.js';
+import { findSchedules } from '../data.js';
+import { queueLink, tenantLink } from '../links.js';
 import { badge, between, button, card, notice, pauseSentence } from '../parts.js';
 import { table } from '../table.js';
 import { visible } from '../words.js';
@@ -13,19 +16,35 @@ const problem = ({ skipped_at: skipped, blocked_by: job, last_error: error }, no
   visible(skipped ? `A tick was skipped ${between(skipped, now)} ago, because job ${job} had not ended.` : error ?? '');
 
 /** @type {(schedule: Schedule, now: string) => string} */
-const note = (one, now) => (one.paused ? visible(pauseSentence('It', one.paused, now)) : problem(one, now));
+function next({ paused, next_at: at }, now) {
+  if (paused) return visible(pauseSentence('It', paused, now));
+  return at ? `in ${between(now, at)}` : '–';
+}
 
-/** @type {(queue: string, key: string, profile: Profile, now: string) => Child} */
-export function schedulesCard(queue, key, { schedules, more_schedules: more, schedules_error: error }, now) {
-  if (error) return card('Schedules', '', notice(error));
-  if (!schedules) return false;
-  const hint = more ? `The first ${schedules.length}. The command "fairlead schedules list" shows all.` : '';
-  return card('Schedules', hint, table('schedules', schedules, [
+/** @type {Record<string, Column<Schedule>>} */
+const OWNERS = {
+  queue: { name: 'Queue', cell: (one) => queueLink(one.queue) },
+  tenant: { name: 'Tenant', cell: (one) => tenantLink(one.queue, one.key) },
+};
+
+/** The owners name the columns that the page does not imply. @type {(pages: SchedulePage[], owners: string[], now: string) => Child} */
+export function schedulesCard(pages, owners, now) {
+  const schedules = pages.flatMap((page) => page.schedules);
+  const hint = pages.some((page) => page.more) ? `The first ${schedules.length}. The search finds any by its name or tenant, and "fairlead schedules list" shows all.` : '';
+  return schedules.length > 0 && card('Schedules', hint, table('schedules', schedules, [
     { name: 'Name', kind: 'name', cell: (one) => [visible(one.name), one.from === 'config' && badge('configuration'), one.paused && badge('paused', 'bad')] },
+    ...owners.map((owner) => OWNERS[owner]),
     { name: 'When', cell: (one) => (one.missing ? 'no longer exists' : visible(when(one))) },
-    { name: 'Next', cell: (one) => (one.next_at && !one.paused ? `in ${between(now, one.next_at)}` : '–') },
+    { name: 'Next', kind: 'wide', cell: (one) => next(one, now) },
     { name: 'Last', cell: (one) => (one.last_at ? `${between(one.last_at, now)} ago` : '–') },
-    { name: 'Problem', kind: 'wide', cell: (one) => note(one, now) },
-    { name: 'Act', kind: 'act', cell: (one) => button(one.paused ? 'Resume…' : 'Pause…', () => changeSchedule(queue, key, one)) },
-  ], (one) => ({ 'data-row': `${one.from} ${one.name}` })));
+    { name: 'Problem', kind: 'wide', cell: (one) => problem(one, now) },
+    { name: 'Act', kind: 'act', cell: (one) => button(one.paused ? 'Resume…' : 'Pause…', () => changeSchedule(one), 'act', 'pause') },
+  ], (one) => ({ 'data-row': JSON.stringify([one.queue, one.key, one.from, one.name]) })));
+}
+
+/** The schedules of a queue, or with a key those of one tenant. @type {(query: { queue: string, key?: string }, now: string) => Child} */
+export function ownSchedulesCard(query, now) {
+  const { value, error } = findSchedules(query);
+  if (error) return card('Schedules', '', notice(error));
+  return value && schedulesCard([value], 'key' in query ? [] : ['tenant'], now);
 }

@@ -2,12 +2,12 @@
 /** @import { Attempt, Child, Job, Queue } from '../types.js' */
 import { h } from '../dom.js';
 import { jobURL } from '../links.js';
-import { between, block } from '../parts.js';
+import { between, block, duration } from '../parts.js';
+import { localTime } from '../times.js';
 import { plural, visible } from '../words.js';
 import { TONES } from './jobs.js';
 
 const MOST_AHEAD = 1000; // the agent counts no further
-const dates = new Intl.DateTimeFormat('en', { dateStyle: 'medium', timeStyle: 'medium', hourCycle: 'h23' });
 
 /** By state, or by the reason of a dead letter. @type {Record<string, string>} */
 const ENDINGS = {
@@ -31,7 +31,7 @@ const PAUSES = {
 
 /** @type {(job: Job) => string} */
 const awaitedSignals = ({ waiting_for: waits = [] }) =>
-  waits.map(({ name, until }) => `Waiting for the signal “${visible(name)}” until ${dates.format(new Date(until))}.`).join(' ');
+  waits.map(({ name, until }) => `Waiting for the signal “${visible(name)}” until ${localTime(until)}.`).join(' ');
 
 /** @type {(job: Job, queue: Queue) => string} */
 function whyItWaits(job, queue) {
@@ -77,7 +77,7 @@ export function estimatedStart({ expected_at: at, at_least: atLeast }, now) {
 }
 
 /** @type {(time: string) => HTMLElement} */
-const timestamp = (time) => h('time', { datetime: time, title: time }, dates.format(new Date(time)));
+const timestamp = (time) => h('time', { datetime: time, title: time }, localTime(time));
 
 /** Lists the steps that the job has stored, with their names as the app wrote them. @type {(job: Job) => HTMLElement} */
 export const storedSteps = ({ steps = [] }) => h('ol.timeline', {},
@@ -110,7 +110,7 @@ function attemptStep(attempt, job, now) {
   const { started_at: start, agent, error } = attempt;
   const running = job.state === 'running' && attempt === job.attempts.at(-1);
   const end = running ? now : attempt.ended_at;
-  const said = [start && end && `for ${between(start, end)}`, agent && `on ${visible(agent)}`].filter(Boolean).join(' ');
+  const said = [start && end && `for ${duration(start, end)}`, agent && `on ${visible(agent)}`].filter(Boolean).join(' ');
   const earlier = stepBeforePause(attempt, job);
   return step(error ? 'bad' : 'busy', `Attempt ${attempt.attempt}${error ? ' failed' : ''}`, earlier ?? start,
     earlier && start && h('p.hint', {}, 'Shown at its earliest listed step. Its latest run began on ', timestamp(start), '.'),
@@ -127,7 +127,7 @@ function earlierStep({ queue, retry_of: seq, retry_error: error }) {
 /** @type {(job: Job, now: string) => HTMLElement} */
 export function timeline(job, now) {
   const missing = (job.attempts[0]?.attempt ?? job.attempt + 1) - 1;
-  const took = job.enqueued_at && job.ended_at && h('p.hint', {}, `${between(job.enqueued_at, job.ended_at)} after it was published`);
+  const took = job.enqueued_at && job.ended_at && h('p.hint', {}, `${duration(job.enqueued_at, job.ended_at)} after it was published`);
   return h('ol.timeline', {},
     job.retry && earlierStep(job),
     step('', 'Published', job.enqueued_at),

@@ -14,7 +14,7 @@ import { tenantCharts, tenantColour } from '../trends.js';
 import { count, keyName, percent, plural, rate, span } from '../words.js';
 import { jobList } from './jobs.js';
 import { budgetLeft, planCard } from './plan.js';
-import { schedulesCard } from './schedules.js';
+import { ownSchedulesCard } from './schedules.js';
 import { storageCard } from './storage.js';
 
 /** @type {(tenant: Tenant) => Child[]} */
@@ -50,7 +50,7 @@ function inOrder(tenants) {
 /** Snoozes and budgets get a column only in a queue that has them. @type {(queue: Queue) => Column<Tenant>[]} */
 function rateColumns(queue) {
   /** @type {Column<Tenant>[]} */
-  const columns = [queue.local ? figure('Started/s', (t) => t.delivered_per_second, rate, 'minor') : figure('Done/s', donePerSecond, rate)];
+  const columns = [figure('Done/s', donePerSecond, rate)];
   if (queue.work?.snoozed_per_second || queue.held_back.some((limit) => limit.because === 'snoozed')) {
     columns.push(figure('Snoozed/s', (t) => t.work?.snoozed_per_second ?? 0, rate));
   }
@@ -104,7 +104,7 @@ const figures = (queue, tenant) => tiles({
 export function tenantView(overview, queue, query) {
   const { key } = query;
   const tenant = queue.tenants.find((one) => one.key === key) ?? findTenant(queue.name, key).value;
-  const { value: profile, error } = queue.local ? { value: undefined, error: undefined } : findProfile(queue.name, key);
+  const { value: profile, error } = findProfile(queue.name, key);
   const holds = profile?.held_back ?? queue.held_back.filter((limit) => !limit.kind && (limit.key ?? key) === key);
   const marks = tenant ? [badge(`weight ${tenant.weight}`), tenant.plan && badge(`plan ${tenant.plan}`), ...badges(tenant)] : [];
   return {
@@ -119,7 +119,7 @@ export function tenantView(overview, queue, query) {
       tenant ? figures(queue, tenant) : false,
       profile && planCard(profile, overview.at),
       profile?.storage && storageCard(profile.storage),
-      profile && schedulesCard(queue.name, key, profile, overview.at),
+      ownSchedulesCard({ queue: queue.name, key }, overview.at),
       h('div.pair', {}, ...tenantCharts(queue, key)),
       jobList(queue, query, overview.at),
     ],

@@ -42,5 +42,5 @@ export function workerJobsCard() {
     { name: 'Tenant', cell: (job) => tenantLink(job.queue, job.key) },
     { name: 'Kind', kind: 'minor', cell: (job) => short(visible(job.kind ?? ''), LONGEST_NAME) },
     figure('Running for', (job) => job.running_seconds, span),
-  ]));
+  ], (job) => ({ 'data-row': `${job.queue} ${job.seq}` })));
 }
