@@ -110,8 +110,3 @@ func slowest(jobs []api.Job, n int) []api.Job {
 	})
 	return jobs[:min(len(jobs), n)]
 }
-
-// matchesFilter reports whether the query parameter name is absent or equal to value.
-func matchesFilter(query url.Values, name, value string) bool {
-	return !query.Has(name) || query.Get(name) == value
-}
