@@ -23,6 +23,15 @@ func goBlocks(p *page) (texts []string) {
 	return texts
 }
 
+// takeUpgradeSteps changes a page's commands as the changelog says. It changes no program.
+func takeUpgradeSteps(p *page) {
+	for i, b := range p.Blocks {
+		if b.Lang == "sh" && strings.HasPrefix(p.Name, "docs/transactions.md") {
+			p.Blocks[i].Text = strings.ReplaceAll(b.Text, "run --dev", "run --dev --relay")
+		}
+	}
+}
+
 // This test types the previous release's pages with today's client and agent. TestPages already runs the Go programs that a page
 // still has, so such a page waits for a release.
 func TestTheGoProgramsOfThePreviousManualRun(t *testing.T) {
@@ -50,6 +59,7 @@ func TestTheGoProgramsOfThePreviousManualRun(t *testing.T) {
 				}
 				harness.Parallel(t)
 				reading.OnlyGo = true
+				takeUpgradeSteps(reading)
 				read(t, reading)
 			})
 		}
