@@ -4,16 +4,54 @@ package main
 
 import (
 	"debug/buildinfo"
+	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"runtime/debug"
 	"slices"
 	"strings"
 	"testing"
 )
 
-func TestThePatchOfNATSWorksAndIsStillNeeded(t *testing.T) {
-	const reproduction, server = "internal/broker/testdata/revived_deletions.go", "github.com/nats-io/nats-server/v2"
+// buildPlain runs "go build" or "go test" like the script build, but without the patches. It returns the build
+// information of the given patched program.
+func buildPlain(t *testing.T, patched, verb string, args ...string) *buildinfo.BuildInfo {
+	t.Helper()
+	info, err := buildinfo.ReadFile(patched)
+	check(t, err)
+	// These options share Go's build cache with the script. The server compiles faster without optimisation.
+	env := []string{"GOTOOLCHAIN=" + info.GoVersion, "CGO_ENABLED=0", "GOFLAGS=", "GOWORK=off"}
+	check(t, runCommand("../..", env, "go", append([]string{
+		verb, "-modfile=release.mod", "-trimpath", "-tags=timetzdata",
+		"-gcflags=github.com/nats-io/nats-server/v2/server=-N -l -dwarf=false", "-ldflags=-s -w",
+	}, args...)...))
+	return info
+}
+
+func TestThePatchOfNATSForSharedSyncsWorksAndIsStillNeeded(t *testing.T) {
+	if _, err := exec.LookPath("strace"); err != nil && os.Getenv("CI") == "" {
+		t.Skip("strace is not installed")
+	}
+	const tests = "./internal/broker/testdata/shared_syncs"
+	dir := t.TempDir()
+	patched, plain := filepath.Join(dir, "patched"), filepath.Join(dir, "plain")
+	check(t, runCommand("", nil, "./build", "--test", "-c", "-ldflags=-s -w", "-o", patched, tests))
+	if out, err := exec.Command(patched).CombinedOutput(); err != nil {
+		t.Errorf("with the patch: %v\n%s", err, out)
+	}
+
+	buildPlain(t, patched, "test", "-c", "-vet=off", "-o", plain, tests)
+	out, _ := exec.Command(plain, "-test.v", "-test.run=^TestWaitingWritesShareTheirSyncs$").CombinedOutput()
+	for _, writes := range []string{"publishes", "deletes", "schedules"} {
+		if !regexp.MustCompile(`100 ` + writes + ` took \d{3} syncs`).Match(out) {
+			t.Errorf("%s\nIf the server shares the syncs of %s without nats-server-shared-syncs.patch, remove that part of the patch", out, writes)
+		}
+	}
+}
+
+func TestThePatchOfNATSForDeletionsWorksAndIsStillNeeded(t *testing.T) {
+	const reproduction = "internal/broker/testdata/revived_deletions.go"
 	dir := t.TempDir()
 	patched, plain := filepath.Join(dir, "patched"), filepath.Join(dir, "plain")
 	check(t, runCommand("", nil, "./build", "-ldflags=-s -w", "-o", patched, reproduction))
@@ -21,12 +59,7 @@ func TestThePatchOfNATSWorksAndIsStillNeeded(t *testing.T) {
 		t.Errorf("with the patch: %v\n%s", err, out)
 	}
 
-	// These options share Go's build cache with the script build. The server compiles faster without optimisation.
-	info, err := buildinfo.ReadFile(patched)
-	check(t, err)
-	env := []string{"GOTOOLCHAIN=" + info.GoVersion, "CGO_ENABLED=0", "GOFLAGS=", "GOWORK=off"}
-	check(t, runCommand("../..", env, "go", "build", "-modfile=release.mod", "-trimpath", "-tags=timetzdata",
-		"-gcflags="+server+"/server=-N -l -dwarf=false", "-ldflags=-s -w", "-o", plain, reproduction))
+	info := buildPlain(t, patched, "build", "-o", plain, reproduction)
 	switch out, err := exec.Command(plain).CombinedOutput(); {
 	case err == nil:
 		t.Errorf("%sSo the server needs no patch: remove nats-server.patch, and all that mentions it", out)
@@ -38,6 +71,6 @@ func TestThePatchOfNATSWorksAndIsStillNeeded(t *testing.T) {
 	want, err := buildinfo.ReadFile(plain)
 	check(t, err)
 	if !slices.EqualFunc(info.Deps, want.Deps, func(a, b *debug.Module) bool { return *a == *b }) {
-		t.Errorf("the patch changes the list of modules to\n%s\nfrom\n%s", info, want)
+		t.Errorf("the patches change the list of modules to\n%s\nfrom\n%s", info, want)
 	}
 }

@@ -4,7 +4,8 @@
 // A [Writer] passes writes straight through until several are in flight at once. It then sends a sample of writes back
 // to back, and compares the timestamps that the server gave them. A server that syncs cannot store two messages closer
 // together than one sync takes. Load on either side hardly affects this measurement, whereas it would distort the
-// timing of answers. The sample is repeated each minute.
+// timing of answers. The sample is repeated each minute. The patched server of a release shares syncs by itself. It
+// stamps the messages of one sync close together, so it gets no groups.
 //
 // If the server syncs, new writes wait while others are in flight. They are then sent as one atomic batch, called a
 // group, if there are enough of them to pay for its fixed cost. Nothing is sent while a group is in flight, because one
