@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
-	"flag"
 	"fmt"
 	"net"
 	"path/filepath"
@@ -13,7 +12,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
@@ -31,22 +29,6 @@ func (s *servers) stop() {
 	for _, stop := range s.stops {
 		stop()
 	}
-}
-
-// Serve runs a NATS server in this process, with nats-server's command-line flags in args and with logging disabled. It
-// blocks until the server shuts down.
-func Serve(args []string) error {
-	o, err := server.ConfigureOptions(flag.NewFlagSet("nats-server", flag.ContinueOnError), args, nil, nil, nil)
-	if err != nil {
-		return fmt.Errorf("bench: %w", err)
-	}
-	s, err := server.NewServer(o)
-	if err != nil {
-		return fmt.Errorf("bench: %w", err)
-	}
-	s.Start()
-	s.WaitForShutdown()
-	return nil
 }
 
 // serversFor returns the server or cluster that has the size that case c needs. It starts and connects to them on first

@@ -113,7 +113,7 @@ Workers take jobs from a capsule, which is a named list of queues.`,
 		a.drainCommand(), a.healthCommand(), a.waitCommand(),
 		a.backupCommand(), a.storeCommand(), a.benchCommand(), a.schemaCommand(), a.versionCommand(), a.completionCommand(),
 	)
-	root.AddCommand(a.initCommand())
+	root.AddCommand(a.initCommand(), a.natsServerCommand())
 	root.AddCommand(a.schedulesCommand(), a.workersCommand(), a.outboxCommand())
 	acceptTenantFlag(root)
 	acceptBooleanWords(root)

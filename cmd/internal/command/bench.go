@@ -116,7 +116,9 @@ func (a *app) benchCommand() *cobra.Command {
 	}
 	command.AddCommand(&cobra.Command{
 		Use: "nats-server", Hidden: true, DisableFlagParsing: true,
-		RunE: func(_ *cobra.Command, args []string) error { return bench.Serve(args) },
+		RunE: func(command *cobra.Command, args []string) error {
+			return a.runNATSServer(command, append([]string{"--log", os.DevNull}, args...))
+		},
 	}, &cobra.Command{
 		Use: "worker", Hidden: true, DisableFlagParsing: true,
 		RunE: func(command *cobra.Command, args []string) error {

@@ -16,7 +16,7 @@ var helpGroups = []struct {
 	{"Inspect queues and jobs:", []string{"status", "top", "dashboard", "queues", "peek", "job", "jobs", "workers"}},
 	{"Manage queues and jobs:", []string{"pause", "resume", "wake", "rerun", "weight", "cancel", "purge", "dead", "delayed", "schedules"}},
 	{"Manage tenants:", []string{"tenant", "plan", "erase"}},
-	{"Configure and deploy:", []string{"validate", "schema", "permissions", "setup", "outbox", "backup", "store", "replay"}},
+	{"Configure and deploy:", []string{"validate", "schema", "permissions", "setup", "nats-server", "outbox", "backup", "store", "replay"}},
 	{"Probes and hooks:", []string{"health", "wait", "drain"}},
 }
 

@@ -31,6 +31,7 @@ func TestTheEmbeddedServerOfTheRelease(t *testing.T) {
 	tests := []string{
 		"TestReleasedAndSourceBuildsShareAStore", "TestReleasedBuildKeepsDelayedJobsDeletedThroughAKill", "TestAFullDiskGetsNoPurge",
 		"TestARestoreReplacesStreamsThatFillTheAccountOfACluster",
+		"TestReleasedServerSharesTheSyncsOfBulkOperations", "TestReleasedServerSharesTheSyncsOfDueJobs",
 	}
 	recovery := exec.CommandContext(t.Context(), "go", "test", "-tags=long", "-count=1", "-v", "-run", "^("+strings.Join(tests, "|")+")$", "./integration/recovery")
 	recovery.Dir = repository
