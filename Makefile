@@ -79,9 +79,9 @@ bench-cloud: ## speed with 2 ms syncs, 0.5 ms round trips, and one or three repl
 peers: ## speed beside BullMQ and Celery on Redis, as a table: JOBS=n ROUNDS=n BASELINE=binary ONLY=node|python FAIRLEAD_BINARY=file
 	@./integration/peers/run $(if $(FAIRLEAD_BINARY),--agent '$(FAIRLEAD_BINARY)') $(if $(JOBS),--jobs '$(JOBS)') $(if $(ROUNDS),--rounds '$(ROUNDS)') $(if $(BASELINE),--baseline '$(BASELINE)') $(if $(ONLY),--only '$(ONLY)')
 
-peers-handlers: ## handlers that take time, in every client, as a table: RELEASE=commit RABBITMQ=1 SYNC=2ms|always|never ROWS=regexp JOBS=n ROUNDS=n FOLDER=path FAIRLEAD_BINARY=file
+peers-handlers: ## handlers that take time, in every client, as a table: RELEASE=commit RABBITMQ=1 RIVER=1 SYNC=2ms|always|never ROWS=regexp JOBS=n ROUNDS=n FOLDER=path FAIRLEAD_BINARY=file
 	@./integration/peers/run handlers $(if $(FAIRLEAD_BINARY),--agent '$(FAIRLEAD_BINARY)') $(if $(JOBS),--jobs '$(JOBS)') $(if $(ROUNDS),--rounds '$(ROUNDS)') \
-		$(if $(RELEASE),--release '$(RELEASE)') $(if $(RABBITMQ),--rabbitmq) $(if $(SYNC),--sync '$(SYNC)') $(if $(value ROWS),--rows '$(value ROWS)') $(if $(FOLDER),--folder '$(FOLDER)')
+		$(if $(RELEASE),--release '$(RELEASE)') $(if $(RABBITMQ),--rabbitmq) $(if $(RIVER),--river) $(if $(SYNC),--sync '$(SYNC)') $(if $(value ROWS),--rows '$(value ROWS)') $(if $(FOLDER),--folder '$(FOLDER)')
 
 rivals: ## fairness beside Temporal, pg-boss and DBOS, as a table: SYSTEMS=names WORKLOADS=names LIMITS=none|n ROUNDS=n FOLDER=path FAIRLEAD_BINARY=file
 	@PYTHONPATH=integration/peers python3 -B -m rivals $(if $(SYSTEMS),--systems $(SYSTEMS)) $(if $(WORKLOADS),--workloads $(WORKLOADS)) \

@@ -4,7 +4,7 @@
 version: 2
 updates:
   - package-ecosystem: gomod
-    directories: [/, /client/outbox/dbtest, /deploy/check, /deploy/release, /integration/peers/rabbitmq]
+    directories: [/, /client/outbox/dbtest, /deploy/check, /deploy/release, /integration/peers/others]
     schedule: {interval: weekly}
     groups:
       nats: {patterns: ["github.com/nats-io/*"]}

@@ -8,8 +8,8 @@
 // The script run installs the peers, peers.py alternates the brokers and prints the table, and trial.js and sides.js measure from Node.
 // The servers and the Celery trial are those of examples/celery.
 //
-// The folder handlers holds "make peers-handlers", which README.md describes. Its Go programs are goworker and rabbitmq. No test
-// starts RabbitMQ.
+// The folder handlers holds "make peers-handlers", which README.md describes. Its Go programs are goworker and those in the
+// module others. No test starts RabbitMQ or River.
 //
 // The folder rivals holds "make rivals", which compares fairness and is described in README.md. This package tests only its
 // arithmetic and its table, and the guarantees below are those of "make peers".

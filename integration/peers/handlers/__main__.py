@@ -1,4 +1,4 @@
-"""Measures workers whose handlers take time, beside an earlier release and RabbitMQ, and prints a Markdown table."""
+"""Measures workers whose handlers take time, beside an earlier release, RabbitMQ and River, and prints a Markdown table."""
 
 from __future__ import annotations
 
@@ -17,15 +17,18 @@ from pathlib import Path
 from typing import NamedTuple
 
 from rivals.installation import SetupError, check_program, read_output
+from rivals.postgres import Postgres
 
 from . import rabbitmq
 from .fairlead import LANGUAGES, Build, FairleadQueue, start_servers
 from .figures import HEADER, Figures, TrialError, format_row
 from .processes import Disk
+from .river import RiverQueue
 from .trial import CASES, Queue, make_jobs, measure
 
 ROOT = Path(__file__).resolve().parents[3]
 MIN_JOBS = 2 * max(case.divisor for case in CASES.values())  # a rate needs two jobs
+PREFETCHING = "RabbitMQ, 4x prefetch"
 
 
 class Row(NamedTuple):
@@ -36,9 +39,21 @@ class Row(NamedTuple):
     def __str__(self) -> str:
         return f"{self.language}/{self.case}/servers={self.servers}"
 
+    def has_line_for(self, system: str) -> bool:
+        if system == "River":
+            return self.language == "go" and self.servers == 1
+        case = CASES[self.case]
+        return system != PREFETCHING or (case.backlog and not case.callers)
 
-# Only Celery can send Celery's tasks, and its sender reports no times.
-ROWS = [Row(language, case, servers) for servers in (1, 3) for language in LANGUAGES for case in CASES if (language, case) != ("celery", "idle")]
+
+# Only Celery can send Celery's tasks, and its sender reports no times. The callers are written in Go.
+ROWS = [
+    Row(language, case, servers)
+    for servers in (1, 3)
+    for language in LANGUAGES
+    for case in CASES
+    if (language, case) != ("celery", "idle") and (language == "go" or not CASES[case].callers)
+]
 
 System = Callable[[ExitStack, Path, Row], Queue]  #: starts an empty queue in a folder, which ends when the stack closes
 
@@ -71,10 +86,18 @@ def build_systems(given: argparse.Namespace, folder: Path) -> dict[str, System]:
     return systems
 
 
-def install_rabbitmq(folder: Path) -> rabbitmq.Installation:
-    server, client = rabbitmq.find_server(), folder / "rabbitmq"
-    subprocess.run(["go", "build", "-trimpath", "-o", client, "."], cwd=ROOT / "integration/peers/rabbitmq", check=True)
-    return rabbitmq.Installation(server, client)
+def build_client(name: str, folder: Path) -> Path:
+    subprocess.run(["go", "build", "-trimpath", "-o", folder / name, f"./{name}"], cwd=ROOT / "integration/peers/others", check=True)
+    return folder / name
+
+
+def install_river(folder: Path, disk: Disk) -> System:
+    postgres, client = Postgres(), build_client("river", folder)
+    return lambda stack, home, _: RiverQueue(stack, home, client, postgres, disk)
+
+
+def rabbit_with(client: Path, cluster: rabbitmq.Cluster, prefetch: int) -> System:
+    return lambda stack, folder, _: rabbitmq.RabbitQueue(stack, folder, client, cluster, prefetch)
 
 
 def make_folder(stack: ExitStack, parent: Path) -> Path:
@@ -101,9 +124,10 @@ def print_rows(rows: Sequence[Row], systems: dict[str, System], rabbit: rabbitmq
     with ExitStack() as servers:
         if rabbit and rows[0].language == "go":
             client, cluster = rabbit.client, rabbitmq.start_cluster(servers, make_folder(servers, parent), rabbit.server, rows[0].servers, given.sync)
-            systems = {**systems, "RabbitMQ": lambda stack, folder, _: rabbitmq.RabbitQueue(stack, folder, client, cluster)}
+            systems = {**systems, "RabbitMQ": rabbit_with(client, cluster, 1), PREFETCHING: rabbit_with(client, cluster, 4)}
         for row in rows:
-            print(format_row(str(row), measure_row(row, systems, given, parent)), flush=True)
+            chosen = {name: system for name, system in systems.items() if row.has_line_for(name)}
+            print(format_row(str(row), measure_row(row, chosen, given, parent)), flush=True)
 
 
 def parse_disk(text: str) -> Disk:
@@ -116,7 +140,7 @@ def parse_disk(text: str) -> Disk:
 
 def describe_disk(disk: Disk) -> str:
     if not disk.sync:
-        return "NATS synced every two minutes. RabbitMQ always syncs."
+        return "NATS synced every two minutes. RabbitMQ and PostgreSQL always sync."
     return "The servers synced every write" + (f", and each sync was delayed by {disk.delay_us / 1000:g} ms." if disk.delay_us else ".")
 
 
@@ -134,10 +158,11 @@ def parse_options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="run handlers", description=__doc__, epilog=f"The rows are {', '.join(map(str, ROWS))}.")
     parser.add_argument("--rows", default="^go/|/varied/", help="a regular expression for the rows to measure; default: %(default)s")
     parser.add_argument("--sync", type=parse_disk, default="2ms", help="never, always, or a delay for each sync; default: %(default)s")
-    parser.add_argument("--jobs", type=int, default=20_000, help="of empty=64; varied gets a fifth, and the others a fortieth; default: %(default)s")
+    parser.add_argument("--jobs", type=int, default=20_000, help="of empty=64; the other cases get a part of them; default: %(default)s")
     parser.add_argument("--rounds", type=int, default=3, help="default: %(default)s")
     parser.add_argument("--release", help="a commit whose agent and clients are the baseline; its clients also run with the current agent")
     parser.add_argument("--rabbitmq", action="store_true", help="also measure RabbitMQ's quorum queue, in the rows for Go")
+    parser.add_argument("--river", action="store_true", help="also measure River on PostgreSQL, in the rows for Go on one server")
     parser.add_argument("--agent", help="the binary to measure; default: one built from this checkout")
     parser.add_argument("--folder", type=Path, default=Path("/var/tmp"), help="where the servers store jobs; default: %(default)s")
     given = parser.parse_args()
@@ -149,6 +174,8 @@ def parse_options() -> argparse.Namespace:
         parser.error("--rows matches no row; --help lists them")
     if given.rabbitmq and all(row.language != "go" for row in given.rows):
         parser.error("--rabbitmq needs a row for Go")
+    if given.river and not any(row.has_line_for("River") for row in given.rows):
+        parser.error("--river needs a row for Go on one server")
     if given.jobs < MIN_JOBS or given.rounds < 1:
         parser.error(f"use at least {MIN_JOBS} jobs and one round")
     if not given.folder.is_dir():
@@ -164,7 +191,9 @@ def main() -> None:
     with ExitStack() as stack:
         folder = make_folder(stack, given.folder.resolve())
         systems = build_systems(given, folder)
-        rabbit = install_rabbitmq(folder) if given.rabbitmq else None
+        if given.river:
+            systems["River"] = install_river(folder, given.sync)
+        rabbit = rabbitmq.Installation(rabbitmq.find_server(), build_client("rabbitmq", folder)) if given.rabbitmq else None
         print(HEADER, flush=True)
         for _, rows in groupby(given.rows, lambda row: (row.language, row.servers)):
             print_rows(list(rows), systems, rabbit, given, folder)

@@ -128,6 +128,9 @@ class FairleadQueue:
     def sender(self) -> Command:
         return Command([self.client.go_worker, "send", self.sockets[0]])
 
+    def publisher(self, index: int, callers: int) -> Command:
+        return Command([self.client.go_worker, "call", self.sockets[index], str(callers)])
+
     def count_left(self) -> int:
         status = call_agent(self.sockets[0], "GET", "/v1/queues/default")
         return int(status["waiting"] + status["in_flight"])

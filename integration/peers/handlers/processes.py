@@ -10,7 +10,7 @@ import time
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import ExitStack, suppress
 from pathlib import Path
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from .figures import TrialError
 
@@ -22,6 +22,7 @@ class Command(NamedTuple):
 
     arguments: Sequence[str | Path]
     env: Mapping[str, str] = {}
+    owner: Mapping[str, Any] = {}  #: the options with which subprocess runs it as another user
 
 
 class Disk(NamedTuple):
@@ -31,7 +32,7 @@ class Disk(NamedTuple):
     delay_us: int = 0  #: added to each sync
 
     def slowed(self, arguments: Sequence[str | Path]) -> list[str | Path]:
-        """Return a server's command with the delay. NATS calls fsync, and RabbitMQ also calls fdatasync."""
+        """Return a server's command with the delay. NATS calls fsync, and RabbitMQ and PostgreSQL also call fdatasync."""
         calls = "fsync,fdatasync"
         # strace stops a new thread at every system call until the thread makes a traced one. Erlang's schedulers never
         # sync, so also trace the calls with which the threads of glibc and of Go begin.
@@ -48,7 +49,7 @@ class Process:
         with self.output.open("w") as output, self.errors.open("w") as errors:
             self.popen = subprocess.Popen(
                 command.arguments, env={**os.environ, **command.env}, cwd=folder, stdin=subprocess.PIPE, stdout=output, stderr=errors,
-                bufsize=0, start_new_session=True,
+                bufsize=0, start_new_session=True, **command.owner,
             )  # fmt: skip
         stack.callback(self.kill)
 
@@ -56,6 +57,12 @@ class Process:
         if self.popen.returncode is None:  # afterwards, the id may be that of another process
             os.killpg(self.popen.pid, signal.SIGKILL)
             self.popen.communicate()
+
+    def stop(self, number: signal.Signals) -> None:
+        """Send a signal, and give the program time to end."""
+        self.popen.send_signal(number)
+        with suppress(subprocess.TimeoutExpired):
+            self.popen.communicate(timeout=PATIENCE)
 
     def write(self, text: str) -> None:
         assert self.popen.stdin

@@ -1,4 +1,4 @@
-"""RabbitMQ's side of a trial: servers on loopback, and a quorum queue that the program in ../rabbitmq uses."""
+"""RabbitMQ's side of a trial: servers on loopback, and a quorum queue that the program in ../others/rabbitmq uses."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ PACKAGE = "rabbitmq-server=4.2"
 
 class Installation(NamedTuple):
     server: Path  #: rabbitmq-server, with rabbitmqctl and Erlang's programs beside it or on PATH
-    client: Path  #: the program in ../rabbitmq
+    client: Path  #: the program in ../others/rabbitmq
 
 
 class Cluster(NamedTuple):
@@ -84,8 +84,9 @@ def start_cluster(stack: ExitStack, folder: Path, server: Path, count: int, disk
 class RabbitQueue:
     """A new quorum queue with a replica on each server. Its leader is the first server, to which all clients connect."""
 
-    def __init__(self, stack: ExitStack, folder: Path, client: Path, cluster: Cluster) -> None:
-        self.stack, self.folder, self.processes = stack, folder, cluster.servers
+    def __init__(self, stack: ExitStack, folder: Path, client: Path, cluster: Cluster, prefetch: int) -> None:
+        """A worker holds up to prefetch jobs for each of its handlers."""
+        self.stack, self.folder, self.processes, self.prefetch = stack, folder, cluster.servers, prefetch
         self.client: list[str | Path] = [client, "-url", cluster.url, "-queue", folder.name]
         self.run("declare")
 
@@ -98,10 +99,13 @@ class RabbitQueue:
         self.run("send", "".join(job.line() for job in jobs))
 
     def worker(self, index: int, handlers: int) -> Command:
-        return Command([*self.client, "-handlers", str(handlers), "work"])
+        return Command([*self.client, "-count", str(handlers), "-prefetch", str(self.prefetch), "work"])
 
     def sender(self) -> Command:
         return Command([*self.client, "send"])
+
+    def publisher(self, index: int, callers: int) -> Command:
+        return Command([*self.client, "-count", str(callers), "call"])
 
     def count_left(self) -> int:
         return self.run("delete").read_numbers()[0][0]

@@ -8,7 +8,7 @@ import secrets
 import shutil
 import signal
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 from .installation import SetupError, check_program, read_output, read_version
 from .sandbox import Sandbox, free_port
@@ -26,6 +26,14 @@ def find_initdb() -> Path:
     return Path(found).resolve()
 
 
+class Cluster(NamedTuple):
+    """A cluster that is ready to be started."""
+
+    command: list[str | Path]
+    owner: dict[str, Any]  #: the options with which subprocess runs the command as the cluster's user
+    url: str
+
+
 class Postgres:
     """The system's PostgreSQL programs. No cluster that exists already is touched."""
 
@@ -35,6 +43,14 @@ class Postgres:
 
     def start(self, sandbox: Sandbox) -> str:
         """Start a cluster on loopback, and return the URL of its empty database."""
+        cluster = self.create(sandbox)
+        # After SIGKILL, the server would leave its shared memory behind.
+        sandbox.start("PostgreSQL", cluster.command, signal.SIGQUIT, **cluster.owner)
+        sandbox.wait_for_log("ready to accept connections")
+        return cluster.url
+
+    def create(self, sandbox: Sandbox) -> Cluster:
+        """Write the files of a cluster that will listen on loopback."""
         home, port, password = sandbox.folder / "postgres", free_port(), secrets.token_hex()
         home.mkdir(mode=0o700)
         (home / "password").write_text(password)
@@ -46,8 +62,5 @@ class Postgres:
                 os.chown(path, nobody.pw_uid, nobody.pw_gid)
         access = ["--username=rivals", "--auth=scram-sha-256", f"--pwfile={home}/password"]
         sandbox.call([self._initdb, "--pgdata", home / "data", "--encoding=UTF8", *access], **owner)
-        server = self._initdb.with_name("postgres")
-        # After SIGKILL, the server would leave its shared memory behind.
-        sandbox.start("PostgreSQL", [server, "-D", home / "data", "-h", "127.0.0.1", "-p", port, "-k", "", "--timezone=UTC"], signal.SIGQUIT, **owner)
-        sandbox.wait_for_log("ready to accept connections")
-        return f"postgresql://rivals:{password}@127.0.0.1:{port}/postgres?sslmode=disable"
+        command: list[str | Path] = [self._initdb.with_name("postgres"), "-D", home / "data", "-h", "127.0.0.1", "-p", str(port), "-k", "", "--timezone=UTC"]
+        return Cluster(command, owner, f"postgresql://rivals:{password}@127.0.0.1:{port}/postgres?sslmode=disable")
