@@ -1,13 +1,19 @@
 package broker
 
 import (
+	"context"
+	"maps"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
+	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/fairlead/fairlead/internal/base/names"
+	"github.com/fairlead/fairlead/internal/leader"
+	"github.com/fairlead/fairlead/internal/nats/wire"
 	"github.com/fairlead/fairlead/internal/testkit/bubble"
 )
 
@@ -50,4 +56,62 @@ func TestADelayedMessageThatFellDueInAFullStore(t *testing.T) {
 		}
 		until(t, "nothing is left among the delayed", func() bool { return r.leftDelayed() == 0 })
 	})
+}
+
+// shiftDelayed moves a delayed job from one state to another. The new message has no schedule, so JetStream leaves it alone.
+func (r *rig) shiftDelayed(handle, from, to string) {
+	ctx := testContext(r.t)
+	old, err := r.wire.Read(ctx, "FL_DELAY_orders", wire.Look{Seq: 1, Filter: "fl.delay.orders." + from + ".*.*." + handle})
+	if old == nil {
+		r.t.Errorf("the job is not under %s: %v", from, err)
+		return
+	}
+	maps.DeleteFunc(old.Header, func(name string, _ []string) bool { return strings.HasPrefix(name, "Nats-") })
+	shifted := &nats.Msg{Subject: strings.Replace(old.Subject, "."+from+".", "."+to+".", 1), Header: old.Header, Data: old.Data}
+	if _, err = r.wire.JS.PublishMsg(ctx, shifted); err == nil {
+		_, err = r.wire.Delete(ctx, "FL_DELAY_orders", old.Seq)
+	}
+	if err != nil {
+		r.t.Error(err)
+	}
+}
+
+// JetStream is late, as in a flood or after a restart. It releases two jobs just as the mover takes the overdue ones.
+func TestOverdueJobsDoNotOvertakeThoseThatJetStreamReleasesMeanwhile(t *testing.T) {
+	for name, x := range map[string]struct{ reading, first int }{
+		"before the search for overdue jobs": {reading: 1, first: 0},
+		"before a batch is read":             {reading: 3, first: 1},
+	} {
+		bubble.Run(t, name, func(t *testing.T) {
+			r := newRig(t, arrivalOrder)
+			var handles []string
+			for _, data := range "abcde" {
+				handles = append(handles, r.delayed(time.Second, Publication{Data: []byte{byte(data)}}))
+			}
+			r.awaitDue(len(handles))
+			for _, handle := range handles {
+				r.shiftDelayed(handle, "due", "at")
+			}
+			time.Sleep(11 * time.Second)
+			ask, readings := r.Delays.Ask, 0
+			r.Delays.Ask = func(ctx context.Context, queue string, d leader.Delays) (*leader.Ruling, error) {
+				if d.Reading {
+					if readings++; readings == x.reading {
+						r.shiftDelayed(handles[x.first], "at", "due")
+						r.shiftDelayed(handles[x.first+1], "at", "due")
+					}
+				}
+				return ask(ctx, queue, d)
+			}
+			r.mover()
+			var got string
+			for _, m := range r.take(len(handles)) {
+				got += string(m.Data)
+			}
+			if got != "abcde" {
+				t.Errorf("the jobs entered in the order %s", got)
+			}
+			until(t, "nothing is left among the delayed", func() bool { return r.leftDelayed() == 0 })
+		})
+	}
 }

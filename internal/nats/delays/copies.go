@@ -112,6 +112,9 @@ func (m *mover) prepare(ctx context.Context, def config.Queue, list []pick) ([]t
 	for i := range batch {
 		t := &batch[i]
 		t.pick = list[i]
+		if slices.ContainsFunc(list[:i], func(p pick) bool { return p.Handle == t.Handle }) {
+			continue // the job was listed as overdue, and also as released
+		}
 		if t.size = m.byteLimit.sizes[t.Handle]; m.byteLimit.cannotFit(t.size) {
 			t.err = errNoRoom
 			continue
@@ -165,8 +168,7 @@ func (m *mover) deleteKept(ctx context.Context) error {
 // load reads t's job from the delay stream and builds its copy for the queue. It sets t.err if the read fails, the job
 // is not yet due, or the copy is known not to fit.
 func (m *mover) load(ctx context.Context, def *config.Queue, t *transfer) {
-	t.original, t.err = m.Wire.Read(ctx, m.Names.DelayStream(m.queue), wire.Look{Seq: 1, Filter: m.Names.DelayPrefix(m.queue) + t.Subject()})
-	if t.original == nil {
+	if t.original, t.err = m.readOriginal(ctx, t.Delayed); t.original == nil {
 		return
 	}
 	now := time.Now()
@@ -180,6 +182,17 @@ func (m *mover) load(ctx context.Context, def *config.Queue, t *transfer) {
 	case m.byteLimit.cannotFit(t.size):
 		t.err = errNoRoom
 	}
+}
+
+// readOriginal reads a job from the delay stream, and returns nil if it is gone. JetStream may have released an overdue
+// job since it was listed. The job is then read from its new subject, so that its tenant's later jobs do not overtake it.
+func (m *mover) readOriginal(ctx context.Context, job names.Delayed) (*wire.Stored, error) {
+	stored, err := m.Wire.Read(ctx, m.Names.DelayStream(m.queue), wire.Look{Seq: 1, Filter: m.Names.DelayPrefix(m.queue) + job.Subject()})
+	if stored != nil || err != nil || job.Due || m.shouldSkip(job.Handle) {
+		return stored, err
+	}
+	job.Due = true
+	return m.readOriginal(ctx, job)
 }
 
 // askLeader asks the queue's leader which jobs of the batch are allowed to enter the queue, and stops the transfers of

@@ -20,6 +20,9 @@
 // The mover does not take the scheduled message instead. JetStream may have loaded that message already, and would
 // release it again after its copy had finished.
 //
+// The mover takes a scheduled job only once it is overdue. JetStream may still be releasing such jobs. So the mover lists
+// a tenant's released jobs after its overdue ones, and follows a job that was released after that listing.
+//
 // # Entering the queue once
 //
 // This package only transports jobs. The queue's leader decides which jobs enter; see package delayed. For each batch,

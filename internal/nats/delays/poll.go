@@ -196,5 +196,9 @@ func (m *mover) refill(ctx context.Context, l *lane, batch []pick) error {
 	if len(own) == 0 { // otherwise the lane is released after the batch
 		m.backlog.releaseIfEmpty(l)
 	}
-	return err
+	if err != nil || l.due {
+		return err
+	}
+	// The listing lacks the overdue jobs that JetStream has released since the last poll, and those must enter first.
+	return m.refill(ctx, m.backlog.laneOf(names.Delayed{Due: true, Class: l.class, Token: l.token}), batch)
 }
