@@ -37,9 +37,9 @@ func TestWorkersAreScaledByWhatThereIsToDo(t *testing.T) {
 	for name, values := range map[string]string{
 		`fairlead_runnable_messages{namespace="shop", queue="orders", priority="0", pod="exporter"}`:    "3 0",
 		`fairlead_runnable_messages{namespace="shop", queue="orders", priority="2", pod="exporter"}`:    "40 0",
-		`fairlead_in_flight_messages{namespace="shop", queue="orders", priority="0", pod="exporter"}`:  "2 0",
+		`fairlead_in_flight_messages{namespace="shop", queue="orders", priority="0", pod="exporter"}`:   "2 0",
 		`fairlead_runnable_messages{namespace="shop", queue="orders", priority="0", pod="worker"}`:      "3 0",
-		`fairlead_in_flight_messages{namespace="shop", queue="orders", priority="0", pod="worker"}`:    "2 0",
+		`fairlead_in_flight_messages{namespace="shop", queue="orders", priority="0", pod="worker"}`:     "2 0",
 		`fairlead_runnable_messages{namespace="staging", queue="orders", priority="0", pod="exporter"}`: "500 500",
 		`fairlead_runnable_messages{namespace="shop", queue="mails", priority="0", pod="exporter"}`:     "500 500",
 	} {
