@@ -22,7 +22,7 @@ func TestTheLogReferenceQuotesRealMessages(t *testing.T) {
 	if len(rows) == 0 {
 		t.Fatal("the page quotes no message")
 	}
-	source := productSource(t, "../../agent") + productSource(t, "../../cmd") + productSource(t, "../../internal/base/relaywatch")
+	source := productSource(t, "../../agent") + productSource(t, "../../cmd") + productSource(t, "../../internal")
 	for _, row := range rows {
 		for message := range strings.SplitSeq(row[1], "`, `") {
 			if !strings.Contains(source, message) {
