@@ -67,10 +67,11 @@ func TestGoTestNoticesAChangedScript(t *testing.T) {
 func TestPackagesThatRunProgramsDependOnTheModule(t *testing.T) {
 	t.Parallel()
 	depends := map[string]bool{
-		"cmd/internal/worker":         true, // It runs only its own test binary.
-		"internal/testkit/running":    true, // It runs only its own test binary.
-		"examples/workers":            true, // It reads the script that it runs.
-		"internal/testkit/testbinary": true,
+		"cmd/internal/worker":                   true, // It runs only its own test binary.
+		"internal/testkit/running":              true, // It runs only its own test binary.
+		"internal/broker/testdata/shared_syncs": true, // It runs only its own test binary.
+		"examples/workers":                      true, // It reads the script that it runs.
+		"internal/testkit/testbinary":           true,
 	}
 	runs := map[string]bool{}
 	dependency := regexp.MustCompile(`testbinary\.(Adopt|Start|Agent|DependOnModule)\(|harness\.(Parallel|Start)\(`)
