@@ -140,7 +140,7 @@ linters:
             - {pkg: "net", desc: decisions do no I/O}
             - {pkg: "os", desc: decisions do no I/O}
         layer-2-and-3-one-goroutine:
-          files: ["${base-path}/internal/core/**", "${base-path}/internal/leader/*.go", "!${base-path}/internal/core/backuphold/*.go", "!${base-path}/internal/leader/seat.go", "!${base-path}/internal/leader/agentwide.go", "!$test"]
+          files: ["${base-path}/internal/core/**", "${base-path}/internal/leader/*.go", "!${base-path}/internal/leader/seat.go", "!${base-path}/internal/leader/agentwide.go", "!$test"]
           deny:
             - {pkg: "sync", desc: one goroutine makes all decisions without locks or waits}
             - {pkg: "context", desc: one goroutine makes all decisions without locks or waits}

@@ -3,7 +3,7 @@ package rights
 import (
 	"github.com/fairlead/fairlead/config"
 	"github.com/fairlead/fairlead/internal/base/names"
-	"github.com/fairlead/fairlead/internal/core/backuphold"
+	"github.com/fairlead/fairlead/internal/nats/backuphold"
 )
 
 // OfBackup returns the permissions that "fairlead backup create" needs for these queues. None of them allows changing a

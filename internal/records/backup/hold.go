@@ -7,7 +7,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
-	"github.com/fairlead/fairlead/internal/core/backuphold"
+	"github.com/fairlead/fairlead/internal/nats/backuphold"
 	"github.com/fairlead/fairlead/internal/nats/headers"
 	"github.com/fairlead/fairlead/internal/nats/wire"
 )

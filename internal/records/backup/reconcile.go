@@ -10,7 +10,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/fairlead/fairlead/internal/base/names"
-	"github.com/fairlead/fairlead/internal/core/backuphold"
+	"github.com/fairlead/fairlead/internal/nats/backuphold"
 	"github.com/fairlead/fairlead/internal/nats/headers"
 	"github.com/fairlead/fairlead/internal/nats/streamfile"
 	"github.com/fairlead/fairlead/internal/records/group"
