@@ -4,8 +4,8 @@ import (
 	"time"
 )
 
-// This file says how far ahead a job can be put off. The clients in other languages each have a copy of both
-// limits, which the conformance tests check.
+// This file says how far ahead a job can be put off. The clients in other languages each have a copy of the
+// limit, which the conformance tests check.
 
 const (
 	// Horizon limits delays, start times, TTLs, snoozes, sleeps and waits for signals. It covers any ten years of the

@@ -25,8 +25,8 @@ const FeatureCostBurst = "cost_burst"
 // that would start those jobs from leading.
 const FeaturePausedKinds = "paused_kinds"
 
-// FeaturePausedSchedules is the name of the journal feature for paused schedules. It adds no operation, and only keeps
-// agents that would publish their jobs from leading.
+// FeaturePausedSchedules is the name of the journal feature for paused schedules. It adds no operation. Every leader
+// requires it, which keeps agents before 1.3.0 from leading.
 const FeaturePausedSchedules = "paused_schedules"
 
 // KnownFeatures returns the names of the features that this version understands.
