@@ -20,7 +20,7 @@ import (
 )
 
 const failedCallsFile = `
-queues: [{name: q, fair_share: true, steps: true, history: 1h, limits: {max_schedules_per_key: 5}}]
+queues: [{name: q, fair_share: true, steps: true, history: {max_age: 1h, max_payload: 1KiB}, limits: {max_schedules_per_key: 5}}]
 capsules: [{name: q, queues: [q], lease: 1h}]
 `
 
@@ -30,9 +30,9 @@ capsules: [{name: q, queues: [q], lease: 1h}]
 func TestEachNATSCallFailsOnce(t *testing.T) {
 	for name, scenario := range map[string]func(*faultyRound){
 		"steps": storeSteps, "retried steps": retryWithSteps, "sweep": sweepSteps, "signal": sendSignal, "late signal": sendLateSignal,
-		"schedule": tickSchedule, "paused schedule": pauseSchedule, "erasure": eraseTenant,
+		"schedule": tickSchedule, "paused schedule": pauseSchedule, "erasure": eraseTenant, "rerun": rerunJobs,
 	} {
-		if !longtest.Enabled() && slices.Contains([]string{"sweep", "schedule", "paused schedule", "erasure"}, name) {
+		if !longtest.Enabled() && slices.Contains([]string{"sweep", "schedule", "paused schedule", "erasure", "rerun"}, name) {
 			continue
 		}
 		harness.RunVirtually(t, name, func(t *testing.T) {
@@ -212,6 +212,23 @@ func retryWithSteps(r *faultyRound) {
 
 func (r *faultyRound) retryDead() {
 	harness.WantText(r.T, r.repeat(r.admin, "POST", "/v1/queues/q/dead/retry", `{"all":true}`), "status 200")
+}
+
+// A batch that is repeated with its token must leave one copy of each job.
+func rerunJobs(r *faultyRound) {
+	ack := api.Settlement{Result: api.Ack}
+	batch := fmt.Sprintf(`{"seqs":[%d,%d],"token":%q}`, r.leave("first", ack), r.leave("second", ack), r.key)
+	r.withFault(func() {
+		harness.Eventually(r.T, "both jobs are copied", harness.Timeout, func() bool {
+			return strings.Contains(r.repeat(r.admin, "POST", "/v1/queues/q/rerun/batch", batch), `"failed":[]`)
+		})
+	})
+	var ids []string
+	for _, d := range r.App("q").Take(2, 2) {
+		ids = append(ids, d.ID)
+	}
+	slices.Sort(ids) // a copy that was refused comes after the other
+	harness.Equal(r.T, "the copies", strings.Join(ids, " "), "first second")
 }
 
 // A sweep that cannot find out who needs steps must keep them, and a later one must delete the rest.
