@@ -89,6 +89,7 @@ type worker struct {
 	returned chan *job     // jobs whose handlers have returned; read by run
 	done     chan struct{} // closed when run stops reading inbox
 	calls    sync.WaitGroup
+	nextCall chan func() func() // sent by request; read by the idle goroutines of serveCalls
 	starts   startQueue
 
 	session          *Session // nil while no session is open
@@ -131,6 +132,7 @@ func newWorker(ctx context.Context, c *Client, capsule string, concurrency int, 
 		handlerCtx: context.WithoutCancel(WithDelivery(ctx, "")), abandonAfter: defaultAbandonAfter, abandoned: map[*job]bool{}, earlyRevocations: map[string]string{},
 		summaries:  map[putOffKind]*summary{},
 		maxPerPull: min(max((concurrency-1)/pullShares+1, minPull), maxPull),
+		nextCall:   make(chan func() func()),
 		inbox:      make(chan func()), returned: make(chan *job, min(concurrency, maxPull)), done: make(chan struct{}), held: map[string]*job{},
 	}
 }
@@ -143,9 +145,27 @@ func (w *worker) post(f func()) {
 	}
 }
 
-// request runs call in a new goroutine. It then runs the callback that call returns on the worker's event loop.
+// request runs call in another goroutine. It then runs the callback that call returns on the worker's event loop.
 func (w *worker) request(call func() func()) {
-	w.calls.Go(func() { w.post(call()) })
+	select {
+	case w.nextCall <- call:
+	default:
+		w.calls.Go(w.serveCalls)
+		w.nextCall <- call
+	}
+}
+
+// serveCalls runs the calls of request, one after another, until the event loop ends. A new goroutine for each call would
+// have to grow its stack each time.
+func (w *worker) serveCalls() {
+	for {
+		select {
+		case call := <-w.nextCall:
+			w.post(call())
+		case <-w.done:
+			return
+		}
+	}
 }
 
 // run is the worker's event loop. It pulls and runs jobs until ctx ends, the job limit is reached or a permanent error

@@ -226,7 +226,6 @@ class Engine:
                 if status not in ("ok", "already_settled", "cancelled") and not held.revoked:
                     log.warning("%r may run again, because its %s was not accepted: %s", held, settlement["result"], status)
                 del self._held[held.token]
-            self._changed.notify_all()
         return again
 
     def _settle(self, ended: queue.SimpleQueue[Optional[Result]]) -> None:
@@ -241,6 +240,8 @@ class Engine:
                     time.sleep(LINGER)
                 left.append(one)
             left = self.confirm(left, settler.ask([settlement for _, settlement in left]))
+            with self._changed:
+                self._changed.notify_all()
             if left:
                 pause.take()
             else:

@@ -59,7 +59,7 @@ class Holder(Protocol):
         """Hold and start the jobs of one response. ``revoked`` has the reasons, by token, of revocations that may have overtaken it."""
 
     def confirm(self, results: list[Result], statuses: list[str]) -> list[Result]:
-        """Let go of the jobs whose results the agent has answered. Return the results that must be sent again."""
+        """Let go of the jobs whose results the agent has answered. Return the results that must be sent again. It wakes nobody."""
 
     def settle(self, results: list[Result]) -> None:
         """Send results in settle requests, until the agent has answered them."""
@@ -270,7 +270,8 @@ class Puller:
             self._engine.take(first.jobs, first.demand.session, first.revoked)
             self._started_at, self._queue = time.monotonic(), first.jobs[-1][0]["queue"]
             first.jobs = []  # an idle thread keeps no payloads
-        self._changed.notify_all()
+        if self._pending or self._stop.is_set() or not self._invited or self._next_size(self._engine.demand()):
+            self._changed.notify_all()  # otherwise the thread that has the turn would wake for nothing
 
     def _note_limit(self, pull: Pull) -> None:
         """Warn, once, that the capsule keeps handlers of this worker idle."""

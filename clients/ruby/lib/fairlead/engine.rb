@@ -86,7 +86,7 @@ module Fairlead
     end
 
     def drain(pulling)
-      @state.await { @state.stopping? }
+      @state.await_stop
       @reporter.stopping(@state.session)
       end_pull(pulling)
       flush

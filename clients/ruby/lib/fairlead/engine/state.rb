@@ -33,6 +33,7 @@ module Fairlead
         @events = events
         @lock = Monitor.new
         @changed = @lock.new_cond
+        @stopped = @lock.new_cond
         @held = {}
         @pulls = Pulls.new
         @stopping = @over = @stalled = @drained = false
@@ -70,16 +71,25 @@ module Fairlead
         end
       end
 
+      # Waits until the worker stops or the engine is closed. Unlike #await, it does not wake for each job.
+      def await_stop
+        @lock.synchronize { @stopped.wait_until { @stopping } }
+      end
+
       def stop(error = nil)
         change do
           @error ||= error
           post(:stopping) unless @stopping
           @stopping = true
+          @stopped.broadcast
         end
       end
 
       def close
-        change { @stopping = @over = true }
+        change do
+          @stopping = @over = true
+          @stopped.broadcast
+        end
       end
 
       # Holds pulled jobs and passes them on, under the lock so that no revocation overtakes them. +revoked+ has those that came first.
