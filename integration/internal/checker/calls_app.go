@@ -196,7 +196,7 @@ func (s *session) settleSince(began moment, agent int, d *delivery, in intent) {
 }
 
 // expiresSoon reports whether the delivered job's TTL ends during the run. It returns false if the job might be a
-// retried dead letter, because the TTL of such a job is not promised.
+// retried dead letter, whose TTL is not promised, or a rerun, which lacks its original's TTL.
 func (s *session) expiresSoon(d *delivery) (soon bool) {
 	s.locked(func() {
 		i := slices.IndexFunc(s.history.publishes, func(p *publish) bool { return p.payload() == string(d.Payload()) })
@@ -205,7 +205,7 @@ func (s *session) expiresSoon(d *delivery) (soon bool) {
 		}
 		p := s.history.publishes[i]
 		ttl := s.queue.ttlOf(p.message)
-		soon = ttl > 0 && ttl < longDuration && (p.seq == d.Seq || !s.retried)
+		soon = ttl > 0 && ttl < longDuration && (p.seq == d.Seq || !s.retried && !slices.Contains(s.rerun, p.seq))
 	})
 	return soon
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"sync"
 	"testing"
 
 	"github.com/fairlead/fairlead/internal/testkit/longtest"
@@ -16,6 +17,15 @@ var (
 	Fairlead   string // Fairlead is the binary under test: FAIRLEAD_BINARY, or else a build of the source.
 	NATSBinary string // NATSBinary is NATS_SERVER_BINARY, or else the nats-server of go.mod.
 )
+
+// stockServer returns the nats-server of go.mod. If NATSBinary is another one, the first call builds it.
+var stockServer = sync.OnceValues(func() (string, error) {
+	if os.Getenv("NATS_SERVER_BINARY") == "" {
+		return NATSBinary, nil
+	}
+	file := NATSBinary + "-stock"
+	return file, testbinary.Build(testbinary.NATSServer, file)
+})
 
 // Main builds the agent and the NATS server, runs the tests of a suite, and returns the exit code. Each suite's TestMain calls it.
 func Main(m *testing.M) int {
