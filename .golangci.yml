@@ -126,7 +126,6 @@ linters:
             - github.com/fairlead/fairlead/internal/base/heap$
             - github.com/fairlead/fairlead/internal/base/names$
             - github.com/fairlead/fairlead/internal/base/loop$
-            - github.com/go-json-experiment/json/jsontext
             - github.com/hashicorp/go-hclog
             - github.com/netresearch/go-cron
         layer-2-no-loop-or-log:

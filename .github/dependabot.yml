@@ -1,5 +1,4 @@
 # Dependabot cannot see the versions in the scripts of .ci/, or the workflow's image. Update those by hand.
-# After an update of the root go.mod, run deploy/release/write-modules.
 # The gems have no dependencies.
 version: 2
 updates:

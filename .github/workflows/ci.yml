@@ -39,7 +39,7 @@ jobs:
     timeout-minutes: 90
     container:
       # .ci/run installs packages of Debian 12 as root. This image also has git, curl and the C compiler for the race detector.
-      image: python:3.11-bookworm
+      image: python:3.15-bookworm
       # Some tests create mount and process namespaces. Others leave orphans, which process 1 must reap. Chromium needs the shared memory.
       options: --privileged --init --shm-size 1g
     steps:
@@ -51,7 +51,7 @@ jobs:
         run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
       - uses: actions/setup-go@v6
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           cache: false # its key is the same for all stages, so the quickest stage would fill it
       # GitHub never updates a cache, so the key has the day, and each day builds on the latest cache. Each month starts afresh,
       # which drops the modules and tools that are no longer used.
@@ -63,13 +63,13 @@ jobs:
             ~/.cache/go-build
             ~/.cache/golangci-lint
             ~/go/pkg/mod
-          key: go-${{ matrix.stage }}-${{ steps.date.outputs.month }}-${{ steps.date.outputs.day }}-${{ hashFiles('**/go.sum', 'release.sum', '.ci/releases', '.ci/frameworks', '.ci/tool') }}
+          key: go-${{ matrix.stage }}-${{ steps.date.outputs.month }}-${{ steps.date.outputs.day }}-${{ hashFiles('**/go.sum', '.ci/releases', '.ci/frameworks', '.ci/tool') }}
           restore-keys: go-${{ matrix.stage }}-${{ steps.date.outputs.month }}-
       # Go does not see the files that a test's child processes read, so an earlier pass proves nothing.
       - run: go clean -testcache
       - uses: actions/setup-node@v5
         with:
-          node-version: "20"
+          node-version: "26"
       - uses: mamba-org/setup-micromamba@v2
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
@@ -94,8 +94,8 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version: "1.26"
-          cache-dependency-path: release.sum
+          go-version: "1.27"
+          cache-dependency-path: go.sum
       - run: deploy/release/build -o bin/fairlead ./cmd/fairlead
       - run: .ci/smoke "$PWD/bin/fairlead"
 

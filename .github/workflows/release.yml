@@ -26,7 +26,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 180
     container:
-      image: python:3.11-bookworm # ci.yml gives the reasons for this image and its options
+      image: python:3.15-bookworm # ci.yml gives the reasons for this image and its options
       options: --privileged --init --shm-size 1g
     steps:
       - uses: actions/checkout@v5
@@ -36,11 +36,11 @@ jobs:
       - run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
       - uses: actions/setup-go@v6
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           cache: false
       - uses: actions/setup-node@v5
         with:
-          node-version: "20"
+          node-version: "26"
       - uses: mamba-org/setup-micromamba@v2
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
@@ -60,15 +60,15 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version: "1.27" # release.mod names the patch that builds the binaries, and the scan demands the newest
+          go-version: "1.27" # go.mod names the patch that builds the binaries, and the scan demands the newest
           check-latest: true
           cache: false # a release takes nothing from earlier runs
       - uses: actions/setup-python@v6
         with:
-          python-version: "3.11"
+          python-version: "3.15"
       - uses: actions/setup-node@v5
         with:
-          node-version: "20"
+          node-version: "26"
       - uses: ruby/setup-ruby@v1
         with:
           ruby-version: "3.1"
@@ -154,10 +154,10 @@ jobs:
           path: dist
       - uses: actions/setup-python@v6
         with:
-          python-version: "3.11"
+          python-version: "3.15"
       - uses: actions/setup-node@v5
         with:
-          node-version: "24" # its npm supports trusted publishing
+          node-version: "26"
       - uses: ruby/setup-ruby@v1
         with:
           ruby-version: "3.1"

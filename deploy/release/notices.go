@@ -88,7 +88,7 @@ func (r *release) components() ([]*component, error) {
 	const format = "{{with .Module}}{{if not .Main}}{{.Path}} {{.Version}}\t{{.Dir}}\t{{$.Dir}}{{end}}{{end}}"
 	for _, p := range r.platforms {
 		env := []string{toolchain, "GOOS=" + p.os, "GOARCH=" + p.arch, "CGO_ENABLED=0", "GOFLAGS=", "GOWORK=off"}
-		packages, err := commandOutput(r.source, env, "go", "list", "-modfile=release.mod", "-deps", "-f", format, "./cmd/fairlead")
+		packages, err := commandOutput(r.source, env, "go", "list", "-deps", "-f", format, "./cmd/fairlead")
 		if err != nil {
 			return nil, err
 		}

@@ -23,7 +23,7 @@ func buildPlain(t *testing.T, patched, verb string, args ...string) *buildinfo.B
 	// These options share Go's build cache with the script. The server compiles faster without optimisation.
 	env := []string{"GOTOOLCHAIN=" + info.GoVersion, "CGO_ENABLED=0", "GOFLAGS=", "GOWORK=off"}
 	check(t, runCommand("../..", env, "go", append([]string{
-		verb, "-modfile=release.mod", "-trimpath", "-tags=timetzdata",
+		verb, "-trimpath", "-tags=timetzdata",
 		"-gcflags=github.com/nats-io/nats-server/v2/server=-N -l -dwarf=false", "-ldflags=-s -w",
 	}, args...)...))
 	return info

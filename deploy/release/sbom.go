@@ -13,7 +13,7 @@ import (
 // sbom writes a CycloneDX software bill of materials, which lists the modules in the first platform's binary and their
 // licences.
 func (r *release) sbom() error {
-	// The generator runs the go command to find the licences, and an older Go refuses the modules of release.mod.
+	// The generator runs the go command to find the licences, so it needs the Go that has built the binary.
 	if err := os.Setenv("GOTOOLCHAIN", r.toolchain); err != nil {
 		return err
 	}

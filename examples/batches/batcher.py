@@ -54,6 +54,6 @@ class Batcher(Generic[Input, Output]):
                 if not result.cancelled():
                     result.set_exception(error)
         else:
-            for (_, result), output in zip(batch, outputs):
+            for (_, result), output in zip(batch, outputs, strict=True):
                 if not result.cancelled():
                     result.set_result(output)

@@ -81,7 +81,7 @@ def measure(arguments: list[str], rounds: int, sync: bool) -> dict[str, list[flo
             with tempfile.TemporaryDirectory(dir="/tmp") as folder:
                 with redis(Path(folder), sync) if name == "Redis" else fairlead(Path(folder), sync) as socket:
                     rows.append(trial(name, socket, arguments))
-    return {name: [median(column) for column in zip(*rows)] for name, rows in figures.items()}
+    return {name: [median(column) for column in zip(*rows, strict=True)] for name, rows in figures.items()}
 
 
 def print_flood(figures: dict[str, list[float]]) -> None:
@@ -101,7 +101,7 @@ def print_speed(figures: dict[str, list[float]]) -> None:
     print(f"{'':8}  published a second  worked off a second")
     for name, (published, worked) in figures.items():
         print(f"{name:8}  {published:18,.0f}  {worked:19,.0f}")
-    first, second = (ours / theirs if theirs else 0 for theirs, ours in zip(figures["Redis"], figures["Fairlead"]))
+    first, second = (ours / theirs if theirs else 0 for theirs, ours in zip(figures["Redis"], figures["Fairlead"], strict=True))
     print(f"{'ratio':8}  {first:18.2f}  {second:19.2f}")
 
 

@@ -150,7 +150,7 @@ func TestPageExamplesHaveValidTypes(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	args := []string{"--noEmit", "--strict", "--skipLibCheck", "--target", "es2022", "--module", "node16", "--typeRoots", client + "/node_modules/@types", "--types", "node"}
+	args := []string{"--noEmit", "--strict", "--skipLibCheck", "--module", "nodenext", "--typeRoots", client + "/node_modules/@types", "--types", "node"}
 	for _, p := range testedPages(t) {
 		for _, b := range p.Blocks {
 			if b.Lang != "ts" {

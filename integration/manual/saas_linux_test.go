@@ -37,7 +37,7 @@ func saasInTypeScript(t *testing.T) []string {
 	if err := errors.Join(err, os.WriteFile(dir+"/app.mts", []byte(source), 0o600), os.Mkdir(dir+"/node_modules", 0o700), os.Symlink(client, dir+"/node_modules/fairlead")); err != nil {
 		t.Fatal(err)
 	}
-	cmd := exec.CommandContext(t.Context(), tsc, "--strict", "--skipLibCheck", "--target", "es2022", "--module", "node16",
+	cmd := exec.CommandContext(t.Context(), tsc, "--strict", "--skipLibCheck", "--module", "nodenext",
 		"--typeRoots", client+"/node_modules/@types", "--types", "node", "app.mts")
 	cmd.Dir = dir
 	if out, err := cmd.CombinedOutput(); err != nil {

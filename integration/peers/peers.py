@@ -109,7 +109,7 @@ def beside(ours: Sequence[float], theirs: Sequence[float]) -> list[str]:
     """Return their median rate, and the ratio of the medians with the range of the rounds' ratios."""
     if not theirs:
         return ["too old", ""]
-    ratios = [our / their for our, their in zip(ours, theirs)]
+    ratios = [our / their for our, their in zip(ours, theirs, strict=True)]
     return [f"{median(theirs):,.0f}", f"{median(ours) / median(theirs):.2f} ({min(ratios):.2f}–{max(ratios):.2f})"]
 
 
@@ -123,7 +123,7 @@ def table(chosen: list[Suite], brokers: list[Broker], rounds: int, parent: Path)
     lines = [row(["from", "peer", "case", "durability", *figures]), row(["---"] * 4 + ["---:"] * len(figures))]
     for suite in chosen:
         for sync, durability in DURABILITY.items():
-            for case, (ours, *others) in zip(suite.cases, measure(suite, brokers, sync, rounds, parent)):
+            for case, (ours, *others) in zip(suite.cases, measure(suite, brokers, sync, rounds, parent), strict=True):
                 compared = [cell for theirs in others for cell in beside(ours, theirs)]
                 lines.append(row([suite.language, suite.peer, case.title, durability, f"{case.jobs:,}", f"{median(ours):,.0f}", *compared]))
     return "\n".join(lines)

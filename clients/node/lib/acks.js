@@ -44,4 +44,4 @@ class Acks {
   }
 }
 
-module.exports = { Acks };
+exports.Acks = Acks;

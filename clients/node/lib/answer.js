@@ -80,4 +80,4 @@ class Answer {
   }
 }
 
-module.exports = { Answer };
+exports.Answer = Answer;

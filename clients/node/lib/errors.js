@@ -55,4 +55,10 @@ class Snooze extends Error {
 const VERDICT = Symbol.for('fairlead.verdict');
 for (const [name, kind] of Object.entries({ Reject, RetryAfter, Snooze })) Object.defineProperty(kind.prototype, VERDICT, { value: name });
 
-module.exports = { FairleadError, Reject, RetryAfter, Snooze, SCOPES, VERDICT, MAX_DELAY };
+exports.FairleadError = FairleadError;
+exports.Reject = Reject;
+exports.RetryAfter = RetryAfter;
+exports.Snooze = Snooze;
+exports.SCOPES = SCOPES;
+exports.VERDICT = VERDICT;
+exports.MAX_DELAY = MAX_DELAY;

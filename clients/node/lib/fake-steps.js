@@ -94,4 +94,4 @@ class FakeSteps {
   }
 }
 
-module.exports = { FakeSteps };
+exports.FakeSteps = FakeSteps;

@@ -14,4 +14,4 @@ class Handled extends Promise {
   }
 }
 
-module.exports = { Handled };
+exports.Handled = Handled;

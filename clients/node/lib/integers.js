@@ -1,10 +1,8 @@
 'use strict';
 // Integers in a payload that a number cannot hold. They are bare digits in JSON, and BigInts in JavaScript.
-// Node 20 has neither JSON.rawJSON nor the source text in a reviver, so they pass through JSON as strings with a random prefix.
-const { builtin } = require('./builtin.js');
 
 const LONG = 16; // digits; a number holds every shorter integer
-const LONG_INTEGER = /(?<=^|[[,:\s])-?\d{16,}(?=$|[\]},\s])/g;
+const LONG_INTEGER = /^-?\d{16,}$/;
 
 /** @type {(text: string, at: number) => boolean} */
 function isDigit(text, at) {
@@ -44,56 +42,27 @@ function hasUnsafeNumber(value) {
 }
 
 /**
- * Returns the start and the end of each integer in valid JSON that a number would print with other digits. Some may be inside strings.
- * @type {(text: string) => [number, number][]}
+ * A reviver that returns a BigInt for an integer that a number would print with other digits.
+ * @type {(key: string, value: unknown, context?: { source?: string }) => unknown}
  */
-function findLongIntegers(text) {
-  return [...text.matchAll(LONG_INTEGER)].filter(([digits]) => `${Number(digits)}` !== digits).map(({ 0: digits, index }) => [index, index + digits.length]);
+function reviveInteger(_, value, { source = '' } = {}) {
+  return typeof value === 'number' && LONG_INTEGER.test(source) && `${value}` !== source ? BigInt(source) : value;
 }
-
-/**
- * Returns those of the ordered spans that are not inside a string.
- * @type {(text: string, spans: [number, number][]) => [number, number][]}
- */
-function outsideStrings(text, spans) {
-  let [at, inString] = [0, false];
-  return spans.filter(([start]) => {
-    for (; at < start; at++) {
-      if (text[at] === '\\') at++;
-      else if (text[at] === '"') inString = !inString;
-    }
-    return !inString;
-  });
-}
-
-/** @type {() => string} */
-const newPrefix = () => builtin('node:crypto').randomUUID();
 
 /**
  * Like JSON.parse, but returns a BigInt for each integer whose digits a number would change.
  * @type {(text: string) => any}
  */
 function parseExact(text) {
-  const value = JSON.parse(text); // only valid JSON can be searched
-  if (!hasLongDigits(text) || !hasUnsafeNumber(value)) return value;
-  const spans = outsideStrings(text, findLongIntegers(text));
-  if (spans.length === 0) return value;
-  const prefix = newPrefix();
-  const parts = spans.map(([start, end], index) => `${text.slice(spans[index - 1]?.[1] ?? 0, start)}"${prefix}${text.slice(start, end)}"`);
-  return JSON.parse(parts.join('') + text.slice(spans[spans.length - 1][1]), (_, member) => (
-    typeof member === 'string' && member.startsWith(prefix) ? BigInt(member.slice(prefix.length)) : member
-  ));
+  const value = JSON.parse(text); // a reviver would slow down every payload
+  return hasLongDigits(text) && hasUnsafeNumber(value) ? JSON.parse(text, reviveInteger) : value;
 }
 
 /**
- * Returns the JSON that `write` makes. Its replacer passes each BigInt through `bare`, and that BigInt then has no quotes.
- * @type {(write: (bare: (integer: bigint) => string) => string) => string}
+ * Returns what a replacer gives JSON.stringify, so that it writes the integer without quotes.
+ * @type {(integer: bigint) => unknown}
  */
-function withBareIntegers(write) {
-  let prefix = '';
-  const json = write((integer) => `${prefix ||= newPrefix()}${integer}`);
-  return prefix ? json.replace(new RegExp(`"${prefix}(-?\\d+)"`, 'g'), '$1') : json;
-}
+const bare = (integer) => JSON.rawJSON(`${integer}`);
 
 /**
  * Like JSON.stringify, but writes a BigInt as bare digits.
@@ -105,7 +74,7 @@ function stringifyExact(value) {
   } catch (error) {
     if (!/BigInt/.test(/** @type {Error} */ (error)?.message)) throw error;
   }
-  return withBareIntegers((bare) => JSON.stringify(value, (_, member) => (typeof member === 'bigint' ? bare(member) : member)));
+  return JSON.stringify(value, (_, member) => (typeof member === 'bigint' ? bare(member) : member));
 }
 
-module.exports = { parseExact, stringifyExact, withBareIntegers };
+module.exports = { bare, parseExact, stringifyExact };

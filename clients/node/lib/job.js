@@ -48,4 +48,4 @@ class Job {
   toString() { return `job ${this.delivery.seq} of ${this.delivery.queue} (key ${JSON.stringify(this.delivery.key)})`; }
 }
 
-module.exports = { Job };
+exports.Job = Job;

@@ -154,4 +154,5 @@ class Message {
   static correctedCost(message) { return message.#corrected ? message.#cost : undefined; }
 }
 
-module.exports = { MAX_COST, Message };
+exports.MAX_COST = MAX_COST;
+exports.Message = Message;

@@ -52,4 +52,5 @@ function ignoreUnhandledPauses() {
   };
 }
 
-module.exports = { Pause, ignoreUnhandledPauses };
+exports.Pause = Pause;
+exports.ignoreUnhandledPauses = ignoreUnhandledPauses;

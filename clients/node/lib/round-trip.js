@@ -2,7 +2,7 @@
 // Finds what JSON changes in a typed value, and makes sure that the value is the same for every reader.
 const { builtin } = require('./builtin.js');
 const { isDeepStrictEqual, types } = builtin('node:util');
-const { parseExact, withBareIntegers } = require('./integers.js');
+const { bare, parseExact } = require('./integers.js');
 const { encode, readable } = require('./json.js');
 const { validatePayload } = require('./payload-schemas.js');
 const { validate } = require('./schemas.js');
@@ -36,7 +36,7 @@ function encodeTyped(value, { bareIntegers }) {
   /** @type {Loss[]} */
   const losses = [];
   let hasBareIntegers = false;
-  const json = withBareIntegers((bare) => encode('it', value, Infinity, function replace(key, member) {
+  const json = encode('it', value, Infinity, function replace(key, member) {
     if (bareIntegers && typeof member === 'bigint') {
       hasBareIntegers = true;
       return bare(member);
@@ -49,7 +49,7 @@ function encodeTyped(value, { bareIntegers }) {
       paths.set(written, path());
     }
     return written;
-  }));
+  });
   return { json, losses, hasBareIntegers };
 }
 

@@ -125,4 +125,4 @@ function parse(step, json) {
 /** @type {(step: string, text: string) => Error} */
 const invalid = (step, text) => new FairleadError('internal', `step ${JSON.stringify(step)}: the agent's response is not valid: ${text.slice(0, 100)}`);
 
-module.exports = { StepStore };
+exports.StepStore = StepStore;

@@ -510,4 +510,7 @@ function encodeStep(name, value) {
   }
 }
 
-module.exports = { MAX_STEP_NAME, MAX_STEP_VALUE, StepRun, sleepReason };
+exports.MAX_STEP_NAME = MAX_STEP_NAME;
+exports.MAX_STEP_VALUE = MAX_STEP_VALUE;
+exports.StepRun = StepRun;
+exports.sleepReason = sleepReason;

@@ -48,7 +48,7 @@ function text(value, option) {
  * Returns the parameters that limit a lookup or a list to a tenant. Null or undefined, as from a user who has no tenant, must not match all.
  * @type {(key: unknown) => Record<string, string>}
  */
-const tenantFilter = (key) => (key === ANY_TENANT ? {} : { key: text(key ?? '', 'key') });
+const tenantFilter = (key) => (key === ANY_TENANT ? /** @type {Record<string, string>} */ ({}) : { key: text(key ?? '', 'key') });
 
 /** @type {(value: unknown, option: string) => string} */
 function span(value, option) {

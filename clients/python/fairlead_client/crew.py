@@ -6,7 +6,6 @@ import asyncio
 import inspect
 import queue
 import signal
-import sys
 import threading
 import time
 from contextlib import nullcontext, suppress
@@ -203,8 +202,6 @@ class Tasks(Crew):
             self._loop.call_soon_threadsafe(function, *arguments)
 
     def _message(self, data: bytes, delivery: Dict[str, Any]) -> Message:
-        if sys.version_info < (3, 10):
-            asyncio.set_event_loop(self._loop)  # where events look for it when they are made
         return AsyncMessage(data, delivery)
 
     def _dispatch(self, messages: List[Message], received: float) -> None:
@@ -237,7 +234,7 @@ class Tasks(Crew):
             # In a copy of this context, all jobs would share the objects that it holds, such as Sentry's scope.
             context = message._context = Context()
             work = self._work(message, received)
-            if sys.version_info >= (3, 11) and self._loop.get_task_factory() is None:  # a factory may not take a context
+            if self._loop.get_task_factory() is None:  # a factory may not take a context
                 task = self._loop.create_task(work, context=context)
             else:
                 task = context.run(self._create_task, work)

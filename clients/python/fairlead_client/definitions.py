@@ -87,7 +87,7 @@ class JobDefinition(Generic[In, Out]):
         return await in_thread(partial(self.schedule, name, payload, **options))
 
     @overload
-    def handle(  # type: ignore[misc] # the two forms overlap only if Out is awaitable, which JSON is not
+    def handle(  # type: ignore[overload-overlap] # the two forms overlap only if Out is awaitable, which JSON is not
         self, function: Callable[[In, AsyncMessage], Awaitable[Out]]
     ) -> Callable[[AsyncMessage], Coroutine[Any, Any, None]]: ...
 

@@ -49,9 +49,8 @@ def cut(text: str, size: int) -> str:
 
 
 def members(problem: BaseException) -> list[BaseException]:
-    """Return what an exception group holds, also one of the backport for Python before 3.11."""
-    is_group = any(kind.__name__ == "BaseExceptionGroup" for kind in type(problem).__mro__)
-    return list(getattr(problem, "exceptions", ())) if is_group else []
+    """Return what an exception group holds."""
+    return list(problem.exceptions) if isinstance(problem, BaseExceptionGroup) else []
 
 
 def _title(problem: BaseException, name: str = "") -> str:

@@ -133,8 +133,10 @@ class Exchange(BaseHTTPRequestHandler):
         elif call == "signals":
             sent = agent.put_signal(name, detail, body.decode().strip() or "true", query)
             self.answer(200 if sent["duplicate"] else 201, json.dumps(sent).encode())
-        elif kind == "keys" or call == "keys":
-            self.plan(*((None, name) if kind == "keys" else (name, detail)), body)
+        elif kind == "keys":
+            self.plan(None, name, body)
+        elif call == "keys":
+            self.plan(name, detail, body)
         elif call == "pull":
             self.pull(name, int(query["max"]))
         elif call == "messages":

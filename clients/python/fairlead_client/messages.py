@@ -8,7 +8,7 @@ import re
 import struct
 import threading
 from contextvars import Context
-from datetime import datetime, timedelta, timezone
+from datetime import datetime, timezone
 from typing import TYPE_CHECKING, Any, Awaitable, Callable, Coroutine, Dict, Iterator, Optional, Tuple, Type, TypeVar, overload
 
 from .errors import Duration, seconds
@@ -257,9 +257,8 @@ class AsyncMessage(Message):
 
 
 def moment(text: str) -> datetime:
-    """Return the time that the agent has written, in RFC 3339. Python 3.9 reads neither a Z nor nanoseconds."""
-    text = text.replace("Z", "+00:00")
-    return datetime.fromisoformat(text[:19] + text[-6:]) + timedelta(seconds=float(f"0{text[19:-6]}"))
+    """Return the time that the agent has written, in RFC 3339."""
+    return datetime.fromisoformat(text)
 
 
 def unix_time(time: datetime | str) -> float:

@@ -42,7 +42,7 @@ def _with_input_names(value: Any, dumped: Any) -> Any:
     if is_dataclass(value):
         value = {field.name: getattr(value, field.name) for field in fields(value)}
     if isinstance(value, Mapping) and len(value) == len(dumped):
-        return dict(zip(dumped, map(_with_input_names, value.values(), dumped.values())))
+        return dict(zip(dumped, map(_with_input_names, value.values(), dumped.values()), strict=True))
     return dumped
 
 

@@ -112,7 +112,7 @@ class Offloads:
     def add(self, call: _Call) -> None:
         for calls in (self.calls, _unfinished):
             calls.add(call)
-            call.add_done_callback(calls.discard)  # type: ignore[arg-type] # it is called with the _Call
+            call.add_done_callback(calls.discard)
 
     def running(self) -> bool:
         """Report whether a call of the job has not ended."""

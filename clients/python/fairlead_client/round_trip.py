@@ -147,7 +147,7 @@ def _mapping_changes(sent: Mapping[Any, Any], arrived: Mapping[Any, Any], member
         yield Change(path, f"its {len(sent)} items arrive as {len(arrived)}, because JSON writes each key as text", is_loss=True)
     elif len(sent) != len(arrived):
         yield Change(path, _CHANGED)
-    for key, key_in_place in zip(sent, arrived):
+    for key, key_in_place in zip(sent, arrived, strict=False):
         arrived_key = key if key in arrived else key_in_place
         yield from changes(key, arrived_key, members, f"{path}.{key}")
         yield from changes(sent[key], arrived[arrived_key], members, f"{path}.{key}")
@@ -163,7 +163,7 @@ def _collection_changes(sent: Any, arrived: Any, members: Members, path: str) ->
         yield Change(path, _CHANGED)
     if all(type(item) in (str, int) for item in chain(sent, arrived)) and Counter(sent) == Counter(arrived):
         return  # a validator that removes duplicates through a set can change the order
-    for index, (item, other) in enumerate(zip(sent, arrived)):
+    for index, (item, other) in enumerate(zip(sent, arrived, strict=False)):
         yield from changes(item, other, members, f"{path}.{index}")
 
 

@@ -149,7 +149,7 @@ def _moment(text: str) -> datetime:
     try:
         if _UNIX_TIME.fullmatch(text):
             return datetime.fromtimestamp(float(text), timezone.utc)
-        if (moment := datetime.fromisoformat(re.sub("Z$", "+00:00", text))).tzinfo:  # Python reads the Z only since 3.11
+        if (moment := datetime.fromisoformat(text)).tzinfo:
             return moment.astimezone(timezone.utc)
     except (OverflowError, ValueError):
         pass

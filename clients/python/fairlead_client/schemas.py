@@ -5,7 +5,6 @@ from __future__ import annotations
 import dataclasses
 import json
 import logging
-import re
 import sys
 from collections import abc, deque
 from datetime import date, datetime, time, timedelta
@@ -78,11 +77,6 @@ def _whole(number: float) -> int:
     return int(number)
 
 
-def _iso(text: str) -> str:
-    """Return a time as Python 3.9 reads it: without a Z, and with six decimals or none."""
-    return re.sub(r"\.\d+", lambda fraction: fraction[0].ljust(7, "0")[:7], text).replace("Z", "+00:00")
-
-
 # For each simple type, the types of JSON that can stand for it, and the conversion.
 _SCALARS: dict[Any, tuple[tuple[type, ...], Callable[[Any], Any]]] = {
     type(None): ((type(None),), lambda _: None),
@@ -95,8 +89,8 @@ _SCALARS: dict[Any, tuple[tuple[type, ...], Callable[[Any], Any]]] = {
     Path: ((str,), Path),
     PurePath: ((str,), PurePath),
     date: ((str,), date.fromisoformat),
-    datetime: ((str,), lambda text: datetime.fromisoformat(_iso(text))),
-    time: ((str,), lambda text: time.fromisoformat(_iso(text))),
+    datetime: ((str,), datetime.fromisoformat),
+    time: ((str,), time.fromisoformat),
     timedelta: ((int, float), lambda seconds: timedelta(seconds=seconds)),
 }
 _COLLECTIONS: dict[Any, type] = {list: list, tuple: tuple, set: set, frozenset: frozenset, deque: deque, abc.Sequence: list, abc.Set: set}
@@ -127,7 +121,8 @@ def _reader(annotation: Any, records: dict[Any, Reader]) -> Reader:
         if origin in _COLLECTIONS:
             return partial(_read_collection, _COLLECTIONS[origin], _reader(args[0] if args else Any, records))
         if origin in (dict, abc.Mapping):
-            return partial(_read_mapping, *(_reader(arg, records) for arg in args or (Any, Any)))
+            key, item = args or (Any, Any)
+            return partial(_read_mapping, _reader(key, records), _reader(item, records))
         if dataclasses.is_dataclass(origin):
             return records.get(origin) or _dataclass_reader(origin, records)
     raise TypeError(f"{annotation!r} is not a supported type: use a dataclass, a pydantic 2 model, or a type such as str or list[int]")
@@ -168,7 +163,7 @@ def _read_scalar(cls: type, value: Any, path: str) -> Any:
 
 def _read_choice(choices: tuple[Any, ...], value: Any, path: str) -> Any:
     allowed = [choice.value if isinstance(choice, Enum) else choice for choice in choices]
-    for choice, plain in zip(choices, allowed):
+    for choice, plain in zip(choices, allowed, strict=True):
         if plain == value and isinstance(plain, bool) == isinstance(value, bool):
             return choice
     raise _invalid(path, f"expected one of {allowed}")

@@ -57,7 +57,7 @@ class Tip(Charge):
 
 @dataclass
 class Booking:
-    action: Union[Charge, Refund, Tip]  # noqa: UP007 - Python 3.9 evaluates it
+    action: Union[Charge, Refund, Tip]
 
 
 @dataclass

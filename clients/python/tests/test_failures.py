@@ -2,7 +2,6 @@
 
 import asyncio
 import logging
-import sys
 from contextvars import ContextVar
 from dataclasses import dataclass
 from unittest import mock
@@ -51,9 +50,8 @@ class TestReports(Case):
             publish("q", key="fails")
             publish("q", key="hangs", timeout=1)
             agent.work(Worker("q", handler))
-            hanging = "hangs" if handler is plain or sys.version_info >= (3, 11) else "nobody"
             self.assertEqual(sorted((one.fairlead_job["key"], one.user, one.levelname) for one in records.all), [
-                ("fails", "fails", "ERROR"), ("hangs", hanging, "ERROR"),
+                ("fails", "fails", "ERROR"), ("hangs", "hangs", "ERROR"),
             ])  # fmt: skip
 
     def test_a_verdict_keeps_its_text_and_gains_its_causes(self):

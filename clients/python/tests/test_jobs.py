@@ -4,7 +4,6 @@ import asyncio
 import os
 import pickle
 import runpy
-import sys
 import tempfile
 import threading
 import unittest
@@ -83,7 +82,6 @@ class TestJobs(Case):
 
         self.assertEqual(asyncio.run(main()).output, "ok")
 
-    @unittest.skipIf(sys.version_info < (3, 11), "no TaskGroup")
     def test_verdicts_count_in_a_task_group(self):
         async def fail(problem):
             raise problem

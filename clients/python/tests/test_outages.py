@@ -87,7 +87,7 @@ class TestOutages(Case):
         unsafe = [{}, {"id": "a", "dedup": "none"}, {"id": "a", "dedup": "unfinished"}, {"id": "a", "replace": True}]
         left = self.serve(*[swallow] * (len(unsafe) + 1 + MAX_UNANSWERED))
         with on_behalf_of(Running("token", self.path)):
-            for options, remaining in zip([{"id": "a"}, *unsafe], range(len(unsafe), -1, -1)):
+            for options, remaining in zip([{"id": "a"}, *unsafe], range(len(unsafe), -1, -1), strict=True):
                 self.assertEqual((self.code(publish, **options), len(left)), ("outcome_unknown", remaining))
 
     def test_a_draining_agent_gets_a_body_only_when_it_asks(self):

@@ -334,7 +334,6 @@ class TestAsync(Case):
         self.assertEqual((self.first.reason, self.agent.settled[2].output), ("sleeping in step 'short'", [None, None, 1, 2]))
         self.assertEqual((self.ran, self.errors), (["plain"], []))
 
-    @unittest.skipIf(sys.version_info < (3, 11), "needs TaskGroup")
     def test_a_step_survives_the_task_group_that_a_pause_cancels(self):
         async def handle(message):
             started, cancelled = asyncio.Event(), asyncio.Event()

@@ -20,7 +20,7 @@ func TestComposeForDevelopment(t *testing.T) {
 		t.Fatal(err)
 	}
 	agent, app := p.Services["agent"], p.Services["app"]
-	for _, file := range []string{agent.Build.Dockerfile, "go.mod", "release.mod", "release.sum"} {
+	for _, file := range []string{agent.Build.Dockerfile, "go.mod", "go.sum"} {
 		if _, err := os.Stat(filepath.Join(agent.Build.Context, file)); err != nil {
 			t.Error(err)
 		}

@@ -3,8 +3,8 @@ FROM golang:1.27-alpine AS build
 ENV CGO_ENABLED=0 GOTOOLCHAIN=auto
 RUN apk add --no-cache git
 WORKDIR /src
-COPY go.mod release.mod release.sum ./
-RUN go mod download -modfile=release.mod
+COPY go.mod go.sum ./
+RUN go mod download
 COPY . .
 RUN deploy/release/build -buildvcs=false -o /out/fairlead ./cmd/fairlead
 

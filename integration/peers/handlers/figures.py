@@ -67,7 +67,7 @@ def format_median(values: Sequence[float | None], digits: int) -> str:
 def format_ratio(ours: Sequence[Figures], theirs: Sequence[Figures]) -> str:
     """Return the ratio of the median rates or waits, with the range of the rounds' ratios."""
     top, bottom = ([figures.rate or figures.wait_ms or 0.0 for figures in rounds] for rounds in (ours, theirs))
-    ratios = [our / their for our, their in zip(top, bottom)]
+    ratios = [our / their for our, their in zip(top, bottom, strict=True)]
     return f"{median(top) / median(bottom):.2f} ({min(ratios):.2f}–{max(ratios):.2f})"
 
 
@@ -76,7 +76,7 @@ def format_row(name: str, by_system: Mapping[str, Sequence[Figures]]) -> str:
     ours = next(iter(by_system.values()))
     lines = []
     for system, rounds in by_system.items():
-        cpu, rate, wait, idle = zip(*rounds)
+        cpu, rate, wait, idle = zip(*rounds, strict=True)
         ratio = "" if rounds is ours else format_ratio(ours, rounds)
         cells = [f"`{name}`", system, format_median(rate, 0), format_median(wait, 1), format_median(idle, 1), format_median(cpu, 2), ratio]
         lines.append(f"| {' | '.join(cells)} |")

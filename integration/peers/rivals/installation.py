@@ -68,8 +68,6 @@ def install_once(package: str, commands: Callable[[Path], list[list[str | Path]]
 
 def install_python(package: str) -> Path:
     """Return the Python of a virtual environment that has the package."""
-    if sys.version_info < (3, 11):
-        raise SetupError(f"{package} needs Python 3.11 or later: put one on PATH as python3")
     home = install_once(package, lambda home: [[sys.executable, "-m", "venv", home], [home / "bin/python", "-m", "pip", "install", "--quiet", package]])
     return home / "bin/python"
 

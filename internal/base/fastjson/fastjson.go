@@ -3,11 +3,10 @@
 package fastjson
 
 import (
+	v1 "encoding/json"
+	"encoding/json/jsontext"
+	"encoding/json/v2"
 	"io"
-
-	"github.com/go-json-experiment/json"
-	"github.com/go-json-experiment/json/jsontext"
-	v1 "github.com/go-json-experiment/json/v1"
 )
 
 // The old way of reporting errors is left out, because it takes an extra pass over the text.

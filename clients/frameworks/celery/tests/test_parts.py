@@ -49,7 +49,7 @@ class Parts(unittest.TestCase):
 
     def test_the_parts_of_two_senders_may_be_mixed(self):
         messages = [envelope(os.urandom(3 << 20)) for _ in range(2)]
-        self.assertEqual(self.receive(part for pair in zip(*map(broadcasts, messages)) for part in pair), messages)
+        self.assertEqual(self.receive(part for pair in zip(*map(broadcasts, messages), strict=True) for part in pair), messages)
 
     def test_a_lost_part_is_reported_and_spoils_only_its_message(self):
         message = envelope(os.urandom(25_000))

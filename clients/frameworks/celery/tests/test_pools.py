@@ -1,6 +1,7 @@
 """What holds in every pool."""
 
 import unittest
+from itertools import pairwise
 
 from celery import chain, chord, group
 from celery.exceptions import TimeLimitExceeded, WorkerLostError
@@ -25,7 +26,7 @@ class EveryPool:
     def assert_in_series(self, labels):
         self.assertEqual(self.starts(len(labels)), labels)
         until("all end", lambda: len(self.notes("end")) == len(labels))
-        for end, start in zip(self.notes("end"), self.notes("start")[1:]):
+        for end, start in zip(self.notes("end"), self.notes("start")[1:], strict=False):
             self.assertLess(end["at"], start["at"])
 
     def test_a_task_is_a_job_with_its_name_id_and_tenant(self):
@@ -116,7 +117,7 @@ class EveryPool:
             self.send("late", n, {"ignore_result": True})
         self.starts(rounds * self.slots)
         times = sorted(note["at"] for note in self.notes("start") + self.notes("end"))
-        pauses = [later - earlier for earlier, later in zip(times, times[1:]) if later - earlier > 0.75]
+        pauses = [later - earlier for earlier, later in pairwise(times) if later - earlier > 0.75]
         self.assertLess(len(pauses), rounds / 2, pauses)
         self.drained()
 

@@ -3,6 +3,7 @@
 import threading
 import types
 from datetime import datetime, timedelta, timezone
+from itertools import pairwise
 from unittest import mock
 
 import fairlead_client
@@ -46,7 +47,7 @@ class Order(World):
         slow = self.starts(40)[:40].count("slow")
         # On a busy machine the quick jobs take time too, and each such second earns the slow tenant another turn.
         starts = self.notes("start")[:40]
-        quick_seconds = sum(after["at"] - start["at"] for start, after in zip(starts, starts[1:]) if start["label"] == "quick")
+        quick_seconds = sum(after["at"] - start["at"] for start, after in pairwise(starts) if start["label"] == "quick")
         self.assertLessEqual(slow, max(8, quick_seconds + 4))  # 20 by turns
 
     def test_a_worker_takes_turns_between_its_queues(self):
