@@ -11,7 +11,7 @@ help: ## list the targets
 build: ## build bin/fairlead
 	go build -trimpath -o bin/fairlead ./cmd/fairlead
 
-released: ## build fairlead and nats-server with the dependencies of a release, into bin/released
+released: ## build fairlead and nats-server with the patches of a release, into bin/released
 	deploy/release/build -o bin/released/fairlead ./cmd/fairlead
 	deploy/release/build -o bin/released/nats-server github.com/nats-io/nats-server/v2
 

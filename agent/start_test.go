@@ -208,11 +208,9 @@ func TestASetupIsMissing(t *testing.T) {
 	}
 	// The agent is ready before the elections end, and a queue without a leader can still raise a warning.
 	led := func(queue string) bool { return a.node.Member(queue).Position().Leader != "" }
-	warnsOnlyOfTheBuild := func() bool {
-		return slices.Equal(a.reporter.CachedStatus().Warnings, []string{a.node.Client.CrashWarning()})
-	}
+	hasNoWarning := func() bool { return len(a.reporter.CachedStatus().Warnings) == 0 }
 	serving := func() bool {
-		return a.Ready() == nil && led("orders") && led("mails") && warnsOnlyOfTheBuild()
+		return a.Ready() == nil && led("orders") && led("mails") && hasNoWarning()
 	}
 	for end := time.Now().Add(time.Minute); !serving(); time.Sleep(10 * time.Millisecond) {
 		_ = a.node.Client.Streams.Ensure(context.Background(), cfg.Queues[0]) // which it does by itself every few seconds
@@ -227,7 +225,7 @@ func TestASetupIsMissing(t *testing.T) {
 	if err := Setup(context.Background(), &outside, hclog.NewNullLogger()); err != nil {
 		t.Fatal(err)
 	}
-	if err := a.node.Client.Streams.Ensure(context.Background(), outside.Queues[0]); err != nil || !warnsOnlyOfTheBuild() {
+	if err := a.node.Client.Streams.Ensure(context.Background(), outside.Queues[0]); err != nil || !hasNoWarning() {
 		t.Errorf("the limit of the new file is not set: %v, warnings %q", err, a.reporter.CachedStatus().Warnings)
 	}
 }

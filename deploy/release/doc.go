@@ -4,7 +4,7 @@
 //	make release PLATFORM=linux/amd64   the same for one platform
 //	make release CLIENT=python          one language's packages for this machine; also node or ruby
 //
-// It needs Go and git, and Python 3.10, npm or Ruby for that language's packages. It does not use Docker, and contacts
+// It needs Go and git, and Python 3.15, npm or Ruby for that language's packages. It does not use Docker, and contacts
 // only the Go module proxy and PyPI.
 // The scripts scan, verify and publish in this folder take the result to the registries.
 // The templates of the fairlead-bin packages are in deploy/bin.

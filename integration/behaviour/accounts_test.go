@@ -42,7 +42,7 @@ func useEveryStream(t *testing.T, a *harness.Agent) {
 	a.MustRun("dead", "retry", queue, "--all")
 	a.MustRun("resume", queue)
 	harness.Equal(t, "the retried job's size", len(harness.Payloads(worker.Take(1, 1))[0]), len(large))
-	if warnings := a.OtherWarnings(); len(warnings) > 0 {
+	if warnings := a.Warnings(); len(warnings) > 0 {
 		t.Errorf("warnings: %q", warnings)
 	}
 }

@@ -99,7 +99,7 @@ func TestAFailingPodLeavesTheLedgerToAnother(t *testing.T) {
 			pods, pauses := f.run(5, 25*time.Second)
 			harness.Equal(t, "the pods of the attempts", pods, "0011111")
 			harness.Equal(t, "pauses", len(pauses), 0)
-			harness.Equal(t, "warnings", strings.Join(f.pods[0].OtherWarnings(), "\n"), "")
+			harness.Equal(t, "warnings", strings.Join(f.pods[0].Warnings(), "\n"), "")
 			harness.Equal(t, "failing peers", f.pods[1].countPeers(func(p api.Peer) bool { return p.Failing }), 0)
 			pods, _ = f.run(2, time.Second)
 			harness.Equal(t, "the pods of later jobs", pods, "11")

@@ -304,7 +304,7 @@ func useEveryFeature(t *testing.T, server *harness.NATSServer, a *harness.Agent,
 	a.MustRun("queues")
 	a.MustRun("queues", "jobs")
 	a.AwaitMetrics(probes, harness.Metrics{"fairlead_ready": 1, "fairlead_tenants{queue=jobs}": 0, "fairlead_dead_letters{queue=jobs}": 0, "fairlead_sample_failures_total": 0})
-	if warnings := a.MustRun("status"); strings.Count(warnings, "warning") > strings.Count(warnings, harness.CrashWarning) {
+	if warnings := a.MustRun("status"); strings.Contains(warnings, "warning") {
 		t.Errorf("status: %s", warnings)
 	}
 }

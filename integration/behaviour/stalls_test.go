@@ -19,7 +19,7 @@ import (
 // stallWarning is a part of every warning about a stall.
 const stallWarning = "five minutes"
 
-func warningsOf(a *harness.Agent) string { return strings.Join(a.OtherWarnings(), "\n") }
+func warningsOf(a *harness.Agent) string { return strings.Join(a.Warnings(), "\n") }
 
 func TestAStallIsReportedAndItsAdviceWorks(t *testing.T) {
 	harness.Virtually(t, func(t *testing.T) {

@@ -29,8 +29,7 @@ func TestStatusSaysWhatAnEmbeddedServerCanLose(t *testing.T) {
 	a := harness.StartAgent(t, harness.Settings{YAML: "queues: [{name: orders}, {name: cache, storage: {type: memory}}, {name: mail}]\n"})
 	harness.Equal(t, "the groups", fmt.Sprint(durabilityGroups(a)), "[[orders mail] file 1 recent_writes 120 [cache] memory 1 everything 0]")
 	harness.WantMentions(t, "status", a.MustRun("status"), "2 queues (orders, mail): a power cut can lose the writes of the last 2m", "1 queue (cache): jobs are stored in memory")
-	harness.Equal(t, "the warning about a build from source", a.HasWarning(harness.CrashWarning, "Install a package"), true)
-	harness.Equal(t, "the other warnings", fmt.Sprint(a.OtherWarnings()), "[]")
+	harness.Equal(t, "the warnings", fmt.Sprint(a.Warnings()), "[]")
 }
 
 func TestStatusSaysWhatAnOutsideServerShowsOfItsStreams(t *testing.T) {

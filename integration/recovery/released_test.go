@@ -32,7 +32,6 @@ func TestReleasedAndSourceBuildsShareAStore(t *testing.T) {
 		settings.Binary = binary
 		a := harness.StartAgent(t, settings)
 		a.MustRun("wait")
-		harness.Equal(t, "the status warns of the server", a.HasWarning(harness.CrashWarning), binary == source)
 		a.WantRun(waiting)
 		a.AwaitDead("q", round)
 		harness.Equal(t, "the delayed jobs", len(harness.DelayedList(t, a, "q").Delayed), round)

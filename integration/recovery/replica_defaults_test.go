@@ -43,7 +43,7 @@ queues: [{name: q, history: 1h, steps: true, limits: {max_schedules_per_key: 5}}
 	for _, payload := range harness.Numbered(100, "job") {
 		a.Publish("q", payload)
 	}
-	harness.Equal(t, "the warnings", fmt.Sprint(a.OtherWarnings()), "[]")
+	harness.Equal(t, "the warnings", fmt.Sprint(a.Warnings()), "[]")
 	for line := range strings.Lines(a.Stderr.String()) {
 		if strings.Contains(line, "[WARN]") {
 			t.Errorf("a healthy first start logs %s", line)

@@ -90,7 +90,7 @@ func TestAServerThatDoesNotSyncIsRefused(t *testing.T) {
 	}
 	a := harness.StartAgent(t, harness.Settings{NATS: server.URL, YAML: oneQueue})
 	harness.Equal(t, "the risk", atRisk(a), api.RiskRecentWrites)
-	harness.Equal(t, "the warnings", fmt.Sprint(a.OtherWarnings()), "[]")
+	harness.Equal(t, "the warnings", fmt.Sprint(a.Warnings()), "[]")
 }
 
 func TestAnAgentMeasuresAgainAtEachReconnect(t *testing.T) {

@@ -72,7 +72,6 @@ type Client struct {
 	throttled         *logthrottle.Log // for warnings that can occur with every job
 	counters          *counters.Counters
 	server            embeddedServer // nil unless embedded
-	isDev             bool           // the embedded server has the settings of [config.LoadDev]
 	wire              *wire.Wire
 	stepReads         *stepstore.Reads
 	describeReads     chan struct{} // has an element for each running read of Describe
@@ -126,7 +125,7 @@ func Connect(ctx context.Context, o Options) (*Client, error) {
 		if c.server, err = embedded.Start(*o.NATS.Embedded, o.MaxPayload, o.Logger.Named("nats")); err != nil {
 			return nil, err
 		}
-		url, c.isDev = "", o.NATS.Embedded.Overcommit
+		url = ""
 		opts = append(opts, nats.InProcessServer(c.server))
 	}
 	dial := func() (*nats.Conn, error) { return nats.Connect(url, opts...) }

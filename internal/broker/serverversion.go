@@ -20,19 +20,15 @@ func (c *Client) OldServer() string {
 }
 
 // CrashWarning returns a warning if the agent is connected to a single server that can bring deleted jobs back after one
-// crash, and "" otherwise. A dev agent gets none, because it keeps no jobs. Newer servers can do so after two crashes,
-// but get no warning, because no release of NATS fixes that.
+// crash, and "" otherwise. Newer servers can do so after two crashes, but get no warning, because no release of NATS
+// fixes that.
 func (c *Client) CrashWarning() string {
-	const fault = "If it is killed, delayed jobs that were acked or cancelled can run"
-	switch version := c.wire.NC.ConnectedServerVersion(); {
-	case !wire.RevivesDeletions(version) || c.wire.NC.Current().ConnectedClusterName() != "" || c.isDev:
+	version := c.wire.NC.ConnectedServerVersion()
+	if !wire.RevivesDeletions(version) || c.wire.NC.Current().ConnectedClusterName() != "" {
 		return ""
-	case c.server != nil:
-		return fmt.Sprintf(`this agent was built from source, and embeds nats-server %s. %s. Install a package of Fairlead, or build it with "make released"`, version, fault)
-	default:
-		return fmt.Sprintf("the NATS server has version %s. %s. Upgrade it to 2.14.11, or to 2.15.4 or later. "+
-			"That makes the fault rarer, because it then takes two kills", version, fault)
 	}
+	return fmt.Sprintf("the NATS server has version %s. If it is killed, delayed jobs that were acked or cancelled can run. "+
+		"Upgrade it to 2.14.11, or to 2.15.4 or later. That makes the fault rarer, because it then takes two kills", version)
 }
 
 // syncsDirectories reports whether a server of this version syncs the directories that it makes for an atomic batch.

@@ -126,8 +126,7 @@ func TestWhoIsWarnedOfDeletedJobsThatReturn(t *testing.T) {
 		"2.15.3":              {external("2.15.3", ""), upgrade},
 		"2.15.4":              {external("2.15.4", ""), ""},
 		"a cluster":           {external("2.15.3", "c"), ""},
-		"a build from source": {config.NATS{Embedded: &config.Embedded{SyncInterval: time.Minute, StoreDir: t.TempDir()}}, "Install a package"},
-		"a dev agent":         {config.NATS{Embedded: &config.Embedded{SyncInterval: time.Minute, StoreDir: t.TempDir(), Overcommit: true}}, ""},
+		"the embedded server": {config.NATS{Embedded: &config.Embedded{SyncInterval: time.Minute, StoreDir: t.TempDir()}}, ""},
 	} {
 		row.nats.Prefix = "fl"
 		if got := connect(t, Options{NATS: row.nats}).CrashWarning(); !strings.Contains(got, row.cure) || (got == "") != (row.cure == "") {

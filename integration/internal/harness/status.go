@@ -49,15 +49,12 @@ func (a *Agent) Capsule(name string) api.CapsuleStatus {
 	return api.CapsuleStatus{}
 }
 
-// CrashWarning is part of the warning about a single server of the version in go.mod, which most tests run on.
-const CrashWarning = "delayed jobs that were acked or cancelled can run"
-
-// OtherWarnings returns the warnings of the agent's status, except for [CrashWarning].
-func (a *Agent) OtherWarnings() []string {
+// Warnings returns the warnings of the agent's status.
+func (a *Agent) Warnings() []string {
 	a.T.Helper()
 	var s api.AgentStatus
 	a.Get("/v1/status", &s)
-	return slices.DeleteFunc(s.Warnings, func(warning string) bool { return strings.Contains(warning, CrashWarning) })
+	return s.Warnings
 }
 
 // HasWarning reports whether the agent's status has a warning that contains all the words.

@@ -14,8 +14,7 @@ from .sandbox import ROOT, Command, Sandbox, TrialError, free_port
 
 TEMPORAL_CLI = "temporalio-cli=1.7.0"
 TEMPORAL_SDK = "1.38.0"
-NODE = "nodejs=22.22.3"
-PG_BOSS = "12.40.0"
+PG_BOSS = "12.45.0"
 DBOS = "3.9.0"
 
 
@@ -107,10 +106,8 @@ class PgBoss(System):
 
     def __init__(self) -> None:
         self._postgres = Postgres()
-        node = find_program("node", NODE)
+        node = check_program("node", "PATH")
         version = read_version(node, "--version")
-        if [int(part) for part in version.split(".")[:2]] < [22, 12]:
-            raise SetupError(f"pg-boss needs Node 22.12 or later, but {node} is {version}: set NODE to a newer one")
         self._modules = install_npm(f"pg-boss@{PG_BOSS}", node)
         self.versions = [f"pg-boss {PG_BOSS} on Node {version}", self._postgres.version]
         self.app = [node, Path(__file__).resolve().parent / "apps/on_pgboss.cjs"]
