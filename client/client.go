@@ -190,6 +190,10 @@ func (c *Client) stream(ctx context.Context, method, path string, header http.He
 	return nil, c.decodeError(res.StatusCode, text)
 }
 
+// endlessHeader returns the header of a request whose response never ends. Without it, net/http would read on after
+// the body is closed, in order to reuse the connection. That delays the disconnect, and blocks a synctest bubble.
+func endlessHeader() http.Header { return http.Header{"Connection": {"close"}} }
+
 // decodeError converts the body of an error response to an *api.Error. If the body is not in the API's error format,
 // the result is an internal error that quotes it.
 func (c *Client) decodeError(status int, text []byte) error {

@@ -85,7 +85,7 @@ func TestDefinitionsSayWhyAJobHasNoResult(t *testing.T) {
 		result     api.Result
 		says       string
 	}{
-		{"trim", `{"text":17}`, trimHandler, api.Reject, "essay.text"},
+		{"trim", `{"text":17}`, trimHandler, api.Reject, ".text of type string"},
 		{"trim", `{"text":"a","due":"soon"}`, trimHandler, api.Reject, "due: "},
 		{"trim", `{}`, trimHandler, api.Reject, "payload is not valid: text is empty"},
 		{"trim", `null`, trimHandler, api.Reject, "got null"},

@@ -48,7 +48,9 @@ var processName = rand.Text()
 // name, the session counts as a process of its own.
 func (c *Client) openSession(ctx context.Context, process string) (*Session, error) {
 	host, _ := os.Hostname() // the agent accepts an empty name
-	header := http.Header{api.HeaderHost: {url.PathEscape(host)}, api.HeaderPID: {strconv.Itoa(os.Getpid())}}
+	header := endlessHeader()
+	header.Set(api.HeaderHost, url.PathEscape(host))
+	header.Set(api.HeaderPID, strconv.Itoa(os.Getpid()))
 	if process != "" {
 		header.Set(api.HeaderProcess, process)
 	}

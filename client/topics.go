@@ -53,7 +53,7 @@ func (c *Client) Subscribe(ctx context.Context, topic string) (*Subscription, er
 	ctx, cancel := context.WithCancel(ctx)
 	var res *http.Response
 	err := c.outlast(ctx, true, func() (err error) {
-		res, err = c.stream(ctx, http.MethodGet, topicPath(topic), nil, nil) //nolint:bodyclose // the subscription closes it
+		res, err = c.stream(ctx, http.MethodGet, topicPath(topic), endlessHeader(), nil) //nolint:bodyclose // the subscription closes it
 		return err
 	})
 	if err != nil {

@@ -83,7 +83,7 @@ test('a handler that returns at its time limit has failed', async () => {
 test('verdicts count from another copy of the package, but do not hide a failure', async () => {
   const other = { exports: {} };
   const file = new URL('../lib/errors.js', import.meta.url);
-  new Function('module', 'require', readFileSync(file, 'utf8'))(other, createRequire(file));
+  new Function('exports', 'require', readFileSync(file, 'utf8'))(other.exports, createRequire(file));
   const thrown = [new other.exports.Snooze(9, 'busy'), new AggregateError([new Snooze(9), new Error('a bug')]), new other.exports.Reject('bad')];
   await publish('q', '');
   await agent.work('q', () => { throw thrown.shift(); }, { onError: () => {} });

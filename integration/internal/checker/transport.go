@@ -203,6 +203,8 @@ func (r *run) openSession(agent int) (id string, end func()) {
 	if err != nil {
 		return "", cancel
 	}
+	out.Close = true // or net/http would read on after the body is closed
+
 	answer, err := r.apps[agent].Do(out) //nolint:bodyclose // closed by end
 	if err != nil {
 		return "", cancel

@@ -130,6 +130,8 @@ func (s *pipelineRun) hang() {
 // openSession opens a session at the first agent, which lasts until ctx ends.
 func (s *pipelineRun) openSession(ctx context.Context) (id string, ok bool) {
 	req, _ := http.NewRequestWithContext(ctx, http.MethodGet, "http://fairlead/v1/session", nil) // cannot fail: the URL is valid
+
+	req.Close = true // or net/http would read on after the body is closed
 	answer, err := s.apps[0].Do(req)
 	if err != nil {
 		return "", false

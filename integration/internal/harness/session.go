@@ -61,6 +61,7 @@ func (a *Agent) SessionOf(process string) *Session {
 	if err != nil {
 		a.T.Fatal(err)
 	}
+	request.Close = true // or net/http would read on after the body is closed
 	if process != "" {
 		request.Header.Set(api.HeaderProcess, process)
 	}

@@ -8,6 +8,7 @@ import (
 	"io"
 	"net/http"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -143,8 +144,8 @@ func decodeStrict(text []byte, into any) error {
 		return errors.New("extra data follows the JSON value")
 	case err == nil:
 		return nil
-	case errors.As(err, &kind) && kind.Field != "":
-		return fmt.Errorf("%.64s cannot be a JSON %.32s", kind.Field, kind.Value)
+	case errors.As(err, &kind) && withoutIndexes(kind.Field) != "":
+		return fmt.Errorf("%.64s cannot be a JSON %.32s", withoutIndexes(kind.Field), kind.Value)
 	case errors.As(err, &kind):
 		return fmt.Errorf("a JSON %.32s is not expected here", kind.Value)
 	case errors.Is(err, io.EOF):
@@ -153,6 +154,12 @@ func decodeStrict(text []byte, into any) error {
 		return errors.New("the JSON ends too early")
 	}
 	return fmt.Errorf("%.200s", strings.TrimPrefix(err.Error(), "json: "))
+}
+
+// withoutIndexes removes the positions in lists from the path of a field, so that "0.token" becomes "token".
+func withoutIndexes(path string) string {
+	isIndex := func(part string) bool { return strings.Trim(part, "0123456789") == "" }
+	return strings.Join(slices.DeleteFunc(strings.Split(path, "."), isIndex), ".")
 }
 
 // readCommand reads a small JSON request body, and unmarshals it into the given pointer. Unknown fields are errors. The
