@@ -88,7 +88,7 @@ func judge(t *testing.T, o runtime.Object) field.ErrorList {
 	case *apps.Deployment:
 		return appsvalidation.ValidateDeployment(o, corevalidation.PodValidationOptions{})
 	case *batch.Job:
-		return slices.DeleteFunc(batchvalidation.ValidateJob(o, batchvalidation.JobValidationOptions{}), func(e *field.Error) bool {
+		return slices.DeleteFunc(batchvalidation.ValidateJobCreate(o, batchvalidation.JobValidationOptions{}), func(e *field.Error) bool {
 			return e.Field == "spec.selector" || strings.HasPrefix(e.Field, "spec.template.metadata.labels") || strings.HasPrefix(e.Field, "metadata.labels") || strings.HasPrefix(e.Field, "spec.template.labels") // the API server makes these
 		})
 	case *core.ConfigMap:
