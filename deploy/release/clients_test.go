@@ -12,11 +12,11 @@ import (
 
 func TestAVersionIsWrittenAsPythonWantsIt(t *testing.T) {
 	for version, want := range map[string]string{
-		"0.1.0":                                    "0.1.0",
-		"0.2.0-rc.1":                               "0.2.0rc1",
-		"1.0.0-beta.2":                             "1.0.0b2",
-		"0.0.0-20261217084853-8f2c96cedee7":        "0.0.0.dev20261217084853+8f2c96cedee7",
-		"0.1.1-0.20261217084853-8f2c96cedee7":      "0.1.1.dev20261217084853+8f2c96cedee7",
+		"0.1.0":                               "0.1.0",
+		"0.2.0-rc.1":                          "0.2.0rc1",
+		"1.0.0-beta.2":                        "1.0.0b2",
+		"0.0.0-20261217084853-8f2c96cedee7":   "0.0.0.dev20261217084853+8f2c96cedee7",
+		"0.1.1-0.20261217084853-8f2c96cedee7": "0.1.1.dev20261217084853+8f2c96cedee7",
 		"0.2.0-rc.1.0.20261217084853-8f2c96cedee7": "0.2.0rc1.dev20261217084853+8f2c96cedee7",
 	} {
 		if got := pythonVersion(version); got != want {
