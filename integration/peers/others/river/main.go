@@ -55,9 +55,10 @@ func main() {
 }
 
 func run(ctx context.Context, url, mode string, count int) error {
-	connections := 8
+	connections, cooldown := 8, fetchCooldown
 	if mode == "call" {
-		connections = count
+		// PostgreSQL commits the transactions that notify one at a time, so frequent notifications would slow the callers.
+		connections, cooldown = count, river.FetchCooldownDefault
 	}
 	pool, err := pgxpool.New(ctx, fmt.Sprint(url, "&pool_max_conns=", connections, "&pool_min_conns=", connections))
 	if err != nil {
@@ -65,7 +66,7 @@ func run(ctx context.Context, url, mode string, count int) error {
 	}
 	defer pool.Close()
 	driver := riverpgxv5.New(pool)
-	client, err := river.NewClient(driver, &river.Config{FetchCooldown: fetchCooldown})
+	client, err := river.NewClient(driver, &river.Config{FetchCooldown: cooldown})
 	if err != nil {
 		return err
 	}
