@@ -15,7 +15,7 @@
 //   - The version comes from the tag (v0.1.0 gives 0.1.0). Between tags it names the commit, as the go command does. In
 //     a repository without tags it is the version that the source declares.
 //   - The binaries are built with the toolchain that go.mod names, which the go command downloads.
-//     The two patches of nats-server in this folder are the only changes to them.
+//     The patches of nats-server in this folder are the only changes to them.
 //   - Everything that contains a binary also has the licences and notices of what that binary contains. A dependency
 //     whose licence is unknown, or asks for more than that, fails the build.
 //   - The same commit gives the same bytes, with the same versions of Go, npm, Python and RubyGems.

@@ -17,11 +17,12 @@ const noticesName = "THIRD_PARTY_NOTICES.txt"
 const noticesHeader = `Fairlead is licensed under the Apache License 2.0. Its binary also contains the software of others.
 This file has their licences and notices.
 
-Fairlead has changed nats-server with two patches, which are in the folder deploy/release of Fairlead's source:
+Fairlead has changed nats-server with three patches, which are in the folder deploy/release of Fairlead's source:
 
 - nats-server.patch changes one line of server/filestore.go, so that deleted messages do not return after a crash.
 - nats-server-shared-syncs.patch lets waiting writes share one sync. It changes filestore.go, jetstream_api.go and
   stream.go in the folder server, and adds filestore_sharedsync.go and stream_sharedsync.go.
+- nats-server-due-schedules.patch changes server/scheduler.go, so that many due schedules do not stall the server.
 
 The container images also contain Mozilla's list of root certificates, under the Mozilla Public License 2.0
 (https://mozilla.org/MPL/2.0/). Its source is the file lib/ckfw/builtins/certdata.txt of Mozilla's NSS.

@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"runtime/debug"
 	"slices"
 	"strings"
@@ -51,19 +52,36 @@ func TestThePatchOfNATSForSharedSyncsWorksAndIsStillNeeded(t *testing.T) {
 }
 
 func TestThePatchOfNATSForDeletionsWorksAndIsStillNeeded(t *testing.T) {
-	const reproduction = "internal/broker/testdata/revived_deletions.go"
-	dir := t.TempDir()
+	checkPatch(t, "nats-server.patch", "revived_deletions.go", "deleted messages have returned")
+}
+
+func TestThePatchOfNATSForDueSchedulesWorksAndIsStillNeeded(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("the program reads /proc")
+	}
+	checkPatch(t, "nats-server-due-schedules.patch", "due_schedules.go", "the files are read over and over")
+}
+
+// checkPatch checks that a program succeeds with the patches, and that it prints the fault without them.
+func checkPatch(t *testing.T, patch, program, fault string) {
+	t.Helper()
+	reproduction, dir := "internal/broker/testdata/"+program, t.TempDir()
+	run := func(binary string) ([]byte, error) {
+		cmd := exec.Command(binary)
+		cmd.Env = append(cmd.Environ(), "TMPDIR="+dir)
+		return cmd.CombinedOutput()
+	}
 	patched, plain := filepath.Join(dir, "patched"), filepath.Join(dir, "plain")
 	check(t, runCommand("", nil, "./build", "-ldflags=-s -w", "-o", patched, reproduction))
-	if out, err := exec.Command(patched).CombinedOutput(); err != nil {
+	if out, err := run(patched); err != nil {
 		t.Errorf("with the patch: %v\n%s", err, out)
 	}
 
 	info := buildPlain(t, patched, "build", "-o", plain, reproduction)
-	switch out, err := exec.Command(plain).CombinedOutput(); {
+	switch out, err := run(plain); {
 	case err == nil:
-		t.Errorf("%sSo the server needs no patch: remove nats-server.patch, and all that mentions it", out)
-	case !strings.Contains(string(out), "deleted messages have returned"):
+		t.Errorf("%sSo the server needs no patch: remove %s, and all that mentions it", out, patch)
+	case !strings.Contains(string(out), fault):
 		t.Errorf("without the patch: %v\n%s", err, out)
 	}
 

@@ -13,8 +13,9 @@ func (a *app) natsServerCommand() *cobra.Command {
 		Long: `Run the built-in NATS server without an agent. It takes the flags, the configuration file and the
 signals of nats-server, and each of the two opens the other's store.
 
-In a package or an image of Fairlead, this server has two patches: waiting writes share one sync,
-and deleted messages do not return after two kills. Use it as a single external server.`,
+In a package or an image of Fairlead, this server is patched. Waiting writes share one sync, deleted
+messages do not return after two kills, and a flood of due jobs does not stall it. Use it as a
+single external server.`,
 		Example: `  fairlead nats-server -c /etc/nats/nats.conf
   fairlead nats-server -c /etc/nats/nats.conf -t  # only check the file`,
 		DisableFlagParsing:    true,
