@@ -13,7 +13,7 @@ from .postgres import Postgres
 from .sandbox import ROOT, Command, Sandbox, TrialError, free_port
 
 TEMPORAL_CLI = "temporalio-cli=1.7.0"
-TEMPORAL_SDK = "1.38.0"
+TEMPORAL_SDK = "1.39.0"
 PG_BOSS = "12.45.0"
 DBOS = "3.9.0"
 
