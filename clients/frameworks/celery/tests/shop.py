@@ -163,6 +163,13 @@ def fenced(task, label, inner=False):
         raise task.retry(countdown=0)
 
 
+@signals.after_task_publish.connect
+def pause_after_sending(headers=None, **_):
+    """Let a task end before its sender goes on, if it asks for that."""
+    if seconds := (headers or {}).get("pause_after_sending"):
+        time.sleep(seconds)
+
+
 def read_number(task, name):
     """Return the number in a file, or do what the file says."""
     note(name, "start")

@@ -48,6 +48,13 @@ class Reruns(World):
         self.rerun(first, "2")
         self.assertEqual([self.value(task) for task in (first, callback, second, part, last)], [2, 7, 12, 112, 324])
 
+    def test_a_later_chord_counts_a_part_that_ends_before_its_last_part_is_sent(self):
+        first, last = self.reader(), self.task("total")
+        (first | chord([self.task("add", 10, headers={"pause_after_sending": 1}), self.task("add", 20)], last)).delay()
+        self.assertEqual(self.value(last), 32)
+        self.rerun(first, "2")
+        self.assertEqual(self.value(last), 34)
+
     def test_a_copy_that_crashes_is_a_dead_letter(self):
         task = self.reader()
         task.delay()

@@ -11,6 +11,7 @@ from typing import Any
 
 from celery import states
 from celery.backends.base import DisabledBackend
+from celery.backends.redis import RedisBackend
 from celery.utils.time import maybe_iso8601, maybe_make_aware
 from celery.worker import state
 
@@ -40,12 +41,23 @@ def prepare(job: Job, request: Any) -> None:
                 state.successful_requests.discard(task_id)
                 with suppress(NotImplementedError):
                     backend.forget(task_id)
+        if isinstance(backend, RedisBackend):
+            _reopen_chords(backend, following)
     except Exception as problem:  # a backend may raise anything
         reason = cut(f"the results of its original could not be deleted: {problem!r}", MAX_REASON)
         if message.snoozes < MAX_PAUSES:
             job.give_back(reason, BACKEND_PAUSE)
         else:
             job.settle("reject", reason=reason)
+
+
+def _reopen_chords(backend: Any, following: list[dict[str, Any]]) -> None:
+    """Delete the mark with which Celery 5.7 ignores the parts of a chord that has recently ended.
+
+    Celery deletes it only when it sends the last part. A part that ended earlier would not count, and the callback would never run.
+    """
+    for group_id in _ids([one for one in following if one.get("subtask_type") in ("group", "chord")]):
+        backend.delete(backend.get_key_for_group(group_id, ".c"))
 
 
 def _signatures(part: Any) -> Iterator[dict[str, Any]]:
