@@ -42,6 +42,7 @@ class Turns:
         self._last_branch: object = None  # of the latest turn
         self._last_at = -math.inf
         self._streak = 0  # how many turns in a row have gone to calls that were already under way
+        self._repeats = 1  # how many turns in a row have gone to the latest branch
 
     def learn(self, steps: Iterable[Mapping[str, Any]]) -> None:
         """Record the outcomes among a job's steps. Any step whose value is a time may be a sleep."""
@@ -98,9 +99,12 @@ class Turns:
                 wait = min(self._held[call] + HEAD_START - now, limit)
         if switches:
             wait = max(wait, self._last_at + (HEAD_START / self._streak if was_under_way else LONE_GRACE) - now)
+        elif branched and isinstance(branch, int):  # that is a thread's id, and a pool may have given the winner's thread to a rival
+            wait = max(wait, self._last_at + HEAD_START / self._repeats - now)
         if wait > 0:
             return wait
         self._missed, self._last_branch, self._last_at = max(self._missed, grace), branch, now
         self._streak = self._streak + 1 if was_under_way else 1
+        self._repeats = 1 if switches else self._repeats + 1
         self.leave(call)
         return 0
