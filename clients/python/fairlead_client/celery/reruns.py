@@ -11,7 +11,6 @@ from typing import Any
 
 from celery import states
 from celery.backends.base import DisabledBackend
-from celery.backends.redis import RedisBackend
 from celery.utils.time import maybe_iso8601, maybe_make_aware
 from celery.worker import state
 
@@ -41,7 +40,7 @@ def prepare(job: Job, request: Any) -> None:
                 state.successful_requests.discard(task_id)
                 with suppress(NotImplementedError):
                     backend.forget(task_id)
-        if isinstance(backend, RedisBackend):
+        if hasattr(backend, "redis"):  # the backend's class cannot be imported without that library
             _reopen_chords(backend, following)
     except Exception as problem:  # a backend may raise anything
         reason = cut(f"the results of its original could not be deleted: {problem!r}", MAX_REASON)
