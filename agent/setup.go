@@ -135,7 +135,14 @@ func checkSyncs(ctx context.Context, client *broker.Client, cfg *config.Config, 
 	if cfg.NATS.Embedded != nil || cfg.NATS.AllowUnsynced || !slices.ContainsFunc(cfg.Queues, config.Queue.IsOnDisk) {
 		return "", nil
 	}
-	switch syncs, err := client.Streams.MeasureSyncs(ctx, func() bool { return mayCreate }); {
+	measure := func() (streams.Syncs, error) {
+		return client.Streams.MeasureSyncs(ctx, func() bool { return mayCreate })
+	}
+	syncs, err := measure()
+	for i := 0; i < streams.MaxRemeasurements && mayCreate && errors.Is(err, streams.ErrMeasureLater); i++ {
+		syncs, err = measure()
+	}
+	switch {
 	case syncs == streams.SyncsLater:
 		return "", ErrUnsynced
 	case err != nil && mayCreate:

@@ -27,6 +27,7 @@ type CallProxy struct {
 type CallFault struct {
 	Kind    string // a key of the counts that Disarm returns
 	Number  int    // counts the calls of that kind, from 1
+	Further int    // the number of the following calls of that kind that fail too
 	Lost    bool   // the call is carried out, but its answer is lost; otherwise it is refused
 	Dropped bool   // the call is neither carried out nor answered
 }
@@ -36,8 +37,9 @@ const (
 	refusingSubject   = "proxy.refuse"
 )
 
-// callKind matches the part of a subject that names the operation and its stream, but no tenant, job or consumer.
-var callKind = regexp.MustCompile(`^\$JS\.API\.[A-Z.]+_[^.]*|^[^.]+(\.[^.]+){0,2}`)
+// callKind matches the part of a subject that names the operation and its stream, but no tenant, job, consumer or
+// random key.
+var callKind = regexp.MustCompile(`^\$JS\.API\.[A-Z.]+[_-][^.]*|^[^.]+\.sync\b|^[^.]+(\.[^.]+){0,2}`)
 
 // CallProxy starts a proxy to the server. Agents connect to its URL.
 func (s *NATSServer) CallProxy() *CallProxy {
@@ -133,7 +135,7 @@ func (p *CallProxy) redirect(subject, reply string) (string, string) {
 	kind := callKind.FindString(subject)
 	p.counts[kind]++
 	switch {
-	case kind != p.fault.Kind || p.counts[kind] != p.fault.Number:
+	case kind != p.fault.Kind || p.counts[kind] < p.fault.Number || p.counts[kind] > p.fault.Number+p.fault.Further:
 		return subject, reply
 	case p.fault.Dropped:
 		return unansweredSubject, unansweredSubject // so not even "no responders" reaches the agent

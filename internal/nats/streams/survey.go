@@ -3,6 +3,7 @@ package streams
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strconv"
 
 	"github.com/nats-io/nats.go/jetstream"
@@ -38,6 +39,7 @@ type surveyResult struct {
 	done    chan struct{}
 	info    *jetstream.StreamInfo // nil after any error
 	missing bool                  // JetStream reported that the stream does not exist
+	err     error
 }
 
 // Survey starts fetching the infos of the queues' streams in the background, and returns at once. The caller must close
@@ -102,7 +104,7 @@ func (v *Survey) read(ctx context.Context, name string) {
 	if err == nil {
 		r.info = stream.CachedInfo()
 	}
-	r.missing = errors.Is(err, jetstream.ErrStreamNotFound)
+	r.missing, r.err = errors.Is(err, jetstream.ErrStreamNotFound), err
 }
 
 // Close cancels the requests that are still in flight, and waits for them to end.
@@ -130,6 +132,20 @@ func (v *Survey) Missing(queues []config.Queue) (missing []config.Queue) {
 		}
 	}
 	return missing
+}
+
+// Undecided returns an error if a passing failure has kept the survey from finding out whether the queue exists.
+// [Survey.Missing] leaves such a queue out, although [Survey.Ensure] might create it.
+func (v *Survey) Undecided(q config.Queue) (err error) {
+	for _, name := range []string{v.s.names.Journal(q.Name), v.s.names.Stream(q.Name)} {
+		switch r := v.awaitResult(name); {
+		case r.info != nil:
+			return nil
+		case r.err != nil && !r.missing && isPassing(r.err):
+			err = fmt.Errorf("stream %s cannot be set up: %w", name, wire.Making(r.err))
+		}
+	}
+	return err
 }
 
 // matches reports whether the survey found the stream of plan p with the planned configuration.

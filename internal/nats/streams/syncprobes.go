@@ -116,20 +116,29 @@ func (s *Streams) timesInBucket(ctx context.Context, writes []probeWrite) ([]tim
 // measureInTemporaryStream creates a stream with one replica, measures its server, and deletes the stream.
 //
 // It tries until ctx ends. The first writes to a new stream in a cluster can get no answer, and another process that
-// measures at the same time deletes the stream when it is done.
-func (s *Streams) measureInTemporaryStream(ctx context.Context) (Syncs, error) {
-	if err := s.requireRights(ctx, rights.OfSyncCheck(s.names).List...); err != nil {
+// measures at the same time deletes the stream when it is done. Both can also hit the test of the rights.
+func (s *Streams) measureInTemporaryStream(ctx context.Context) (syncs Syncs, err error) {
+	if err := repeatWhilePassing(ctx, func() error { return s.requireRights(ctx, rights.OfSyncCheck(s.names).List...) }); err != nil {
 		return SyncsUnknown, err
 	}
 	defer s.deleteTemporaryStream(ctx) // even after an error, because a request without an answer may have created it
+	err = repeatWhilePassing(ctx, func() (err error) {
+		syncs, err = s.tryTemporaryStream(ctx)
+		return err
+	})
+	return syncs, err
+}
+
+// repeatWhilePassing calls try until it succeeds, its error is a lasting one, or ctx ends. It returns the last error.
+func repeatWhilePassing(ctx context.Context, try func() error) error {
 	for {
-		syncs, err := s.tryTemporaryStream(ctx)
+		err := try()
 		if err == nil || !isPassing(err) {
-			return syncs, err
+			return err
 		}
 		select {
 		case <-ctx.Done():
-			return SyncsUnknown, err
+			return err
 		case <-time.After(rand.N(syncRetryPause)):
 		}
 	}

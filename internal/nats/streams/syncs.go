@@ -57,6 +57,10 @@ const (
 // not set up yet.
 var ErrMeasureLater = errors.New("NATS is not ready for a measurement")
 
+// MaxRemeasurements is how often a measurement that fails with [ErrMeasureLater] is repeated before a queue is created
+// without a result. Agents do not measure a cluster again once its queues exist.
+const MaxRemeasurements = 2
+
 // errClustered means that the bucket cannot be used for a measurement, because it belongs to a cluster.
 var errClustered = errors.New("NATS runs as a cluster")
 

@@ -245,7 +245,12 @@ func (r *Reconciler) applyDefinitions(ctx context.Context) error {
 	errs := []error{r.ensureEvents(ctx)} // queues that do not subscribe work without it
 	var inspections errgroup.Group
 	inspections.SetLimit(auditConcurrency)
-	ensure := func(def config.Queue) error { return survey.Ensure(ctx, def) }
+	ensure := func(def config.Queue) error {
+		if err := survey.Undecided(def); err != nil && r.measuresBeforeCreating(def) {
+			return err // the queue may be new, and prepare has not measured NATS for it
+		}
+		return survey.Ensure(ctx, def)
+	}
 	survey.Each(ctx, due, ensure, func(def config.Queue, err error) {
 		delete(r.effective, def.Name)                            // a failed update may still have changed the stream
 		if err == nil || errors.Is(err, streams.ErrNotChanged) { // a queue can be led with its old stream settings

@@ -17,6 +17,9 @@ import (
 // keeps the agent from serving. The other servers of a cluster can be restarted while the agent stays connected.
 const remeasureInterval = time.Minute
 
+// errUnmeasured postpones the creation of a queue.
+var errUnmeasured = errors.New("NATS has not answered the check of its syncs")
+
 // syncCheck holds what the agent knows about the syncs of an external server.
 type syncCheck struct {
 	connectedAtStart bool         // set by Start
@@ -28,6 +31,7 @@ type syncCheck struct {
 	reconnects uint64    // the connection's count
 	answered   bool
 	inBucket   bool // it needed no temporary stream
+	postponed  int  // how often a queue has waited for another measurement
 }
 
 // Syncs returns whether the external server syncs each write, according to the latest measurement. It does not block.
@@ -66,15 +70,19 @@ func (r *Reconciler) checkSyncs(ctx context.Context, added []config.Queue) error
 		return nil
 	}
 	serves := node.IsClosed(r.ready)
-	creates := !server.AllowUnsynced && !r.options.NoSetup && slices.ContainsFunc(added, config.Queue.IsOnDisk)
+	creates := slices.ContainsFunc(added, r.measuresBeforeCreating)
 	due := r.isMeasurementDue(serves, creates)
 	if due {
 		if err := r.measureSyncs(ctx, creates || !serves && r.SyncProblem() != nil); err != nil && !serves {
 			return err
 		}
 	}
-	r.syncs.checked.Store(true)
 	refusal := r.SyncProblem()
+	if refusal == nil && creates && !serves && !r.syncs.answered && r.syncs.postponed < streams.MaxRemeasurements {
+		r.syncs.postponed++
+		return errUnmeasured
+	}
+	r.syncs.checked.Store(true)
 	switch {
 	case refusal == nil:
 	case serves:
@@ -86,6 +94,12 @@ func (r *Reconciler) checkSyncs(ctx context.Context, added []config.Queue) error
 		r.options.Fail(refusal)
 	}
 	return refusal
+}
+
+// measuresBeforeCreating reports whether this agent must measure NATS before it creates the streams of q.
+func (r *Reconciler) measuresBeforeCreating(q config.Queue) bool {
+	server := r.node.Settings().NATS
+	return server.Embedded == nil && !server.AllowUnsynced && !r.options.NoSetup && q.IsOnDisk()
 }
 
 // isMeasurementDue reports whether the last measurement is outdated or has left the question open.
