@@ -30,7 +30,7 @@ func TestAFailedCallDoesNotSkipTheCheckOfSyncs(t *testing.T) {
 	for _, stream := range []string{"FL_Q_q", "FL_J_q"} { // the agent measures only if it finds that these are missing
 		rows["the lookup of "+stream] = row{"run", harness.CallFault{Kind: "$JS.API.STREAM.INFO." + stream, Number: 1}}
 	}
-	for name, row := range rows {
+	for name, row := range rows { // one at a time, because they share the temporary stream and the queue's name
 		t.Run(name, func(t *testing.T) {
 			proxy := c.Nodes[0].CallProxy()
 			proxy.Arm(row.fault)

@@ -134,14 +134,14 @@ func (v *Survey) Missing(queues []config.Queue) (missing []config.Queue) {
 	return missing
 }
 
-// Undecided returns an error if a passing failure has kept the survey from finding out whether the queue exists.
+// Undecided returns an error if a transient failure has kept the survey from finding out whether the queue exists.
 // [Survey.Missing] leaves such a queue out, although [Survey.Ensure] might create it.
 func (v *Survey) Undecided(q config.Queue) (err error) {
 	for _, name := range []string{v.s.names.Journal(q.Name), v.s.names.Stream(q.Name)} {
 		switch r := v.awaitResult(name); {
 		case r.info != nil:
 			return nil
-		case r.err != nil && !r.missing && isPassing(r.err):
+		case r.err != nil && !r.missing && isTransient(r.err):
 			err = fmt.Errorf("stream %s cannot be set up: %w", name, wire.Making(r.err))
 		}
 	}

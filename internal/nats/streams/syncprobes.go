@@ -116,24 +116,24 @@ func (s *Streams) timesInBucket(ctx context.Context, writes []probeWrite) ([]tim
 // measureInTemporaryStream creates a stream with one replica, measures its server, and deletes the stream.
 //
 // It tries until ctx ends. The first writes to a new stream in a cluster can get no answer, and another process that
-// measures at the same time deletes the stream when it is done. Both can also hit the test of the rights.
+// measures at the same time deletes the stream when it is done. So the test of the rights is repeated too.
 func (s *Streams) measureInTemporaryStream(ctx context.Context) (syncs Syncs, err error) {
-	if err := repeatWhilePassing(ctx, func() error { return s.requireRights(ctx, rights.OfSyncCheck(s.names).List...) }); err != nil {
+	if err := retryTransient(ctx, func() error { return s.requireRights(ctx, rights.OfSyncCheck(s.names).List...) }); err != nil {
 		return SyncsUnknown, err
 	}
 	defer s.deleteTemporaryStream(ctx) // even after an error, because a request without an answer may have created it
-	err = repeatWhilePassing(ctx, func() (err error) {
+	err = retryTransient(ctx, func() (err error) {
 		syncs, err = s.tryTemporaryStream(ctx)
 		return err
 	})
 	return syncs, err
 }
 
-// repeatWhilePassing calls try until it succeeds, its error is a lasting one, or ctx ends. It returns the last error.
-func repeatWhilePassing(ctx context.Context, try func() error) error {
+// retryTransient calls try until it succeeds, its error is not transient, or ctx ends. It returns the last error.
+func retryTransient(ctx context.Context, try func() error) error {
 	for {
 		err := try()
-		if err == nil || !isPassing(err) {
+		if err == nil || !isTransient(err) {
 			return err
 		}
 		select {
@@ -144,8 +144,9 @@ func repeatWhilePassing(ctx context.Context, try func() error) error {
 	}
 }
 
-// isPassing reports whether another try of a measurement may succeed.
-func isPassing(err error) bool {
+// isTransient reports whether a failed request may succeed if it is repeated. That includes a missing stream, because
+// another process may have deleted the temporary one.
+func isTransient(err error) bool {
 	err = wire.Translate(err)
 	return wire.Unanswered(err) || refusedWith(err, codeNotAvailable, codeStreamOffline) ||
 		slices.ContainsFunc([]error{errProbeChanged, wire.ErrNobody, wire.ErrStreamMissing, jetstream.ErrStreamNotFound}, func(e error) bool { return errors.Is(err, e) })

@@ -78,7 +78,7 @@ func (s *Streams) MeasureSyncs(ctx context.Context, mayCreate func() bool) (Sync
 			syncs = SyncsUnknown
 		}
 	}
-	if err != nil && isPassing(err) {
+	if err != nil && isTransient(err) {
 		err = fmt.Errorf("%w: %w", ErrMeasureLater, err)
 	}
 	return syncs, err

@@ -17,7 +17,7 @@ import (
 // keeps the agent from serving. The other servers of a cluster can be restarted while the agent stays connected.
 const remeasureInterval = time.Minute
 
-// errUnmeasured postpones the creation of a queue.
+// errUnmeasured makes the reconciler measure again before it creates a queue.
 var errUnmeasured = errors.New("NATS has not answered the check of its syncs")
 
 // syncCheck holds what the agent knows about the syncs of an external server.
@@ -31,7 +31,8 @@ type syncCheck struct {
 	reconnects uint64    // the connection's count
 	answered   bool
 	inBucket   bool // it needed no temporary stream
-	postponed  int  // how often a queue has waited for another measurement
+
+	postponed int // how often errUnmeasured was returned; only that goroutine uses it
 }
 
 // Syncs returns whether the external server syncs each write, according to the latest measurement. It does not block.
@@ -78,7 +79,8 @@ func (r *Reconciler) checkSyncs(ctx context.Context, added []config.Queue) error
 		}
 	}
 	refusal := r.SyncProblem()
-	if refusal == nil && creates && !serves && !r.syncs.answered && r.syncs.postponed < streams.MaxRemeasurements {
+	unmeasured := refusal == nil && !r.syncs.answered
+	if unmeasured && creates && !serves && r.syncs.postponed < streams.MaxRemeasurements {
 		r.syncs.postponed++
 		return errUnmeasured
 	}
