@@ -71,6 +71,48 @@ paths:
         "503": {$ref: "#/components/responses/Unavailable"}
         "504": {$ref: "#/components/responses/OutcomeUnknown"}
         default: {$ref: "#/components/responses/Other"}
+  /v1/queues/{queue}/check:
+    parameters: [{$ref: "#/components/parameters/Queue"}]
+    post:
+      operationId: checkPublish
+      tags: [publish]
+      x-fairlead-sockets: [app]
+      summary: "Answer as a publish would, but store and reserve nothing"
+      description: "Earlier messages count only if they go to the same stream: delayed ones for a delayed message, and the others for any other."
+      parameters:
+        - {name: size, in: query, description: "the bytes of the payload", schema: {type: integer, format: int64, minimum: 0, default: 0}}
+        - {name: ahead, in: query, description: "how many of this tenant's messages will be published to the queue first", schema: {type: integer, format: int64, minimum: 0, default: 0}}
+        - {name: ahead_bytes, in: query, description: "the bytes of their payloads", schema: {type: integer, format: int64, minimum: 0, default: 0}}
+        - {name: others, in: query, description: "how many of other tenants' messages will be published to the queue first", schema: {type: integer, format: int64, minimum: 0, default: 0}}
+        - {name: others_bytes, in: query, description: "the bytes of their payloads", schema: {type: integer, format: int64, minimum: 0, default: 0}}
+        - {$ref: "#/components/parameters/Priority"}
+        - {$ref: "#/components/parameters/MessageKey"}
+        - {$ref: "#/components/parameters/Plan"}
+        - {$ref: "#/components/parameters/Weight"}
+        - {$ref: "#/components/parameters/Id"}
+        - {$ref: "#/components/parameters/Dedup"}
+        - {$ref: "#/components/parameters/Kind"}
+        - {$ref: "#/components/parameters/Lock"}
+        - {$ref: "#/components/parameters/LockLimit"}
+        - {$ref: "#/components/parameters/Replace"}
+        - {$ref: "#/components/parameters/Delay"}
+        - {$ref: "#/components/parameters/At"}
+        - {$ref: "#/components/parameters/TTL"}
+        - {$ref: "#/components/parameters/Cost"}
+        - {$ref: "#/components/parameters/Timeout"}
+        - {$ref: "#/components/parameters/Compress"}
+        - {$ref: "#/components/parameters/ContentType"}
+        - {$ref: "#/components/parameters/Traceparent"}
+        - {$ref: "#/components/parameters/Tracestate"}
+        - {$ref: "#/components/parameters/RunningDelivery"}
+      responses:
+        "200": {description: "the publish would succeed", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/Checked"}}}}
+        "400": {$ref: "#/components/responses/BadPublish"}
+        "404": {$ref: "#/components/responses/UnknownQueue"}
+        "413": {$ref: "#/components/responses/TooLarge"}
+        "429": {$ref: "#/components/responses/QueueFull"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        default: {$ref: "#/components/responses/Other"}
   /v1/queues/{queue}/batch:
     parameters: [{$ref: "#/components/parameters/Queue"}]
     post:
@@ -1519,6 +1561,11 @@ components:
         reason: {description: "of queue_full: which limit; of broker_unavailable: store_full, bucket_full, or none", enum: [max_messages, max_bytes, max_messages_per_key, max_delayed_per_key, max_schedules_per_key, schedule_bytes, step_bytes, lower_than_all, share, max_age, store_full, bucket_full]}
 
     # Publish
+    Checked:
+      type: object
+      required: [duplicate]
+      properties:
+        duplicate: {type: boolean, description: "the publish would store nothing, so it needs no room"}
     Published:
       type: object
       required: [queue, priority, key, duplicate]

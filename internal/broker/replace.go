@@ -38,13 +38,18 @@ func (j *publishOp) replace() (Receipt, error) {
 	}
 	r.Turn, r.Since = before.Newest.Turn+1, time.Now()
 	receipt, err := j.replaceWith(r, before.Newest.Since)
-	if full := new(delays.FullError); errors.As(err, &full) && (full.Limit == delays.LimitPerKey || full.Limit == api.ReasonShare) && j.replacesDelayed() {
+	if full := new(delays.FullError); errors.As(err, &full) && isDelayedTenantLimit(full) && j.replacesDelayed() {
 		unlimited := *j.queue
 		unlimited.Limits.MaxDelayedPerKey, unlimited.FairShare.Storage = 0, false // replacing a delayed job does not raise the tenant's count
 		j.queue = &unlimited
 		return j.replaceWith(r, before.Newest.Since)
 	}
 	return receipt, err
+}
+
+// isDelayedTenantLimit reports whether the limit that has refused a delayed job is its tenant's own.
+func isDelayedTenantLimit(full *delays.FullError) bool {
+	return full.Limit == delays.LimitPerKey || full.Limit == api.ReasonShare
 }
 
 // replacesDelayed reports whether a delayed job has the publication's id. It first asks the leader for the status of

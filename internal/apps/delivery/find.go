@@ -54,6 +54,17 @@ func (b *Book) CountPublish(token string, p *broker.Publication) {
 	p.FanOut = e.followUps.Total()
 }
 
+// PredictPublish is like [Book.CountPublish] for the last of several publishes that have yet to be sent. It counts nothing.
+func (b *Book) PredictPublish(token string, p *broker.Publication, payloads api.Amount) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if e := b.byToken[token]; e != nil && e.status(b.now()) == api.StatusOK {
+		followUps := e.followUps
+		p.FromHandler = p.Headers[api.RetryHeader] != "" || followUps.AddAll(payloads)
+		p.FanOut = followUps.Total()
+	}
+}
+
 // Tracks reports whether the delivery m is running at this agent. If so, the Observer will be told of its end.
 func (b *Book) Tracks(m *broker.Message) bool {
 	b.mu.Lock()

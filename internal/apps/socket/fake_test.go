@@ -114,6 +114,10 @@ func (f *fakeAgent) Publish(ctx context.Context, _ string, p broker.Publication)
 	return broker.Receipt{Seq: uint64(n), Level: max(p.Level, 0)}, nil
 }
 
+func (f *fakeAgent) CheckPublish(context.Context, string, broker.Prospect) (bool, error) {
+	return false, nil
+}
+
 func (f *fakeAgent) PublishAsync(_ string, p broker.Publication, done func(broker.Receipt, error)) {
 	f.mu.Lock()
 	store := f.store

@@ -39,6 +39,7 @@ var (
 // routes lists every endpoint of the API.
 var routes = []route{
 	{method: "POST", path: "/v1/queues/{}/messages", faces: onApp, hasBody: true, serve: (*exchange).handlePublish},
+	{method: "POST", path: "/v1/queues/{}/check", faces: onApp, params: []string{"size", "ahead", "ahead_bytes", "others", "others_bytes"}, serve: (*exchange).handleCheck},
 	{method: "POST", path: "/v1/queues/{}/batch", faces: onApp, hasBody: true, serve: (*exchange).handleBatch},
 	{method: "POST", path: "/v1/events/{}", faces: onApp, hasBody: true, serve: (*exchange).handleEmit},
 	{method: "POST", path: "/v1/capsules/{}/pull", faces: onApp, params: []string{"max", "wait", "lease", "session"}, hasBody: true, use: pulling, serve: (*exchange).handlePull},
@@ -120,7 +121,7 @@ var routes = []route{
 
 // queueCreatingPaths lists the publish and pull routes, which may create their queue on first use. Setting a schedule
 // may do so too; see dispatch. Routes that only read never create a queue.
-var queueCreatingPaths = []string{"/v1/queues/{}/messages", "/v1/queues/{}/batch", "/v1/capsules/{}/pull", "/v1/capsules/{}/next"}
+var queueCreatingPaths = []string{"/v1/queues/{}/messages", "/v1/queues/{}/check", "/v1/queues/{}/batch", "/v1/capsules/{}/pull", "/v1/capsules/{}/next"}
 
 // dispatch finds the request's route, runs the checks that all routes share, and calls the route's handler.
 func (x *exchange) dispatch() (any, error) {

@@ -25,6 +25,8 @@ type Agent interface {
 	// PublishAsync is like Publish, but does not wait. Jobs are stored in the order of the calls. It calls done once
 	// with the result, from any goroutine; done must not block.
 	PublishAsync(queue string, p broker.Publication, done func(broker.Receipt, error))
+	// CheckPublish returns the error that a publish would get now, or else whether it would be a duplicate.
+	CheckPublish(ctx context.Context, queue string, p broker.Prospect) (duplicate bool, err error)
 	// Definition returns the queue's current settings, or false if the queue is unknown.
 	Definition(queue string) (config.Queue, bool)
 

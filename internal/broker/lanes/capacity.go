@@ -25,9 +25,6 @@ const (
 	maxBatch = 64
 	// maxAttempts limits the attempts of a write when other publishers keep taking the capacity that was freed for it.
 	maxAttempts = 64
-	// storedOverhead is the number of bytes that JetStream counts for a message in addition to its subject, headers and
-	// payload.
-	storedOverhead = 34
 )
 
 // CapacityRequest is a request to the leader to free capacity for writes that a limit of the queue has refused.
@@ -69,7 +66,7 @@ type write struct {
 	alone  bool            // the write is retried alone, not in a batch
 }
 
-func (w *write) size() int64 { return int64(w.msg.Size()) + storedOverhead }
+func (w *write) size() int64 { return int64(w.msg.Size()) + wire.StoredOverhead }
 
 // waitList holds the writes that wait for free capacity, in order of arrival. A tenant's writes never wait in two lists
 // at once, so they keep their order.

@@ -55,8 +55,13 @@ type FollowUps struct{ jobs, bytes int64 }
 
 // Add counts a publish with a payload of the given size, and reports whether it is still a follow-up.
 func (f *FollowUps) Add(size int) bool {
-	f.jobs++
-	f.bytes += int64(size) + jobOverhead
+	return f.AddAll(api.Amount{Count: 1, Bytes: int64(size)})
+}
+
+// AddAll is like [FollowUps.Add] for several publishes, and reports on the last one.
+func (f *FollowUps) AddAll(payloads api.Amount) bool {
+	f.jobs += payloads.Count
+	f.bytes += payloads.Bytes + payloads.Count*jobOverhead
 	return f.jobs <= followUpJobs || f.bytes <= followUpBytes
 }
 
@@ -65,6 +70,32 @@ func (f *FollowUps) Total() api.Amount { return api.Amount{Count: f.jobs, Bytes:
 
 // Store is the state of something that tenants share. A limit of 0 or less means that there is none.
 type Store struct{ Used, Limit api.Amount }
+
+// Pending describes the jobs that a publisher has checked, and will publish before the one that it checks now.
+type Pending struct {
+	Own    api.Amount // those of the same tenant
+	Others api.Amount // those of other tenants
+}
+
+// All returns the pending jobs of all tenants.
+func (p Pending) All() api.Amount { return sum(p.Own, p.Others) }
+
+// WithOverhead returns p with the given number of bytes added for each job.
+func (p Pending) WithOverhead(bytes int64) Pending {
+	p.Own.Bytes += p.Own.Count * bytes
+	p.Others.Bytes += p.Others.Count * bytes
+	return p
+}
+
+// After returns the store as it will be once the pending jobs are in it.
+func (s Store) After(p Pending) Store {
+	s.Used = sum(s.Used, p.All())
+	return s
+}
+
+func sum(a, b api.Amount) api.Amount {
+	return api.Amount{Count: a.Count + b.Count, Bytes: a.Bytes + b.Bytes}
+}
 
 // Free returns what is left of the store. Without a limit, that is a very large number.
 func (s Store) Free() api.Amount {

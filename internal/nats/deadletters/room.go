@@ -12,9 +12,6 @@ import (
 	"github.com/fairlead/fairlead/internal/nats/wire"
 )
 
-// recordOverhead is what JetStream counts for a message besides its subject, headers and payload.
-const recordOverhead = 34
-
 var errAtShare = &wire.FullError{Reason: wire.FullShare}
 
 // letterWrite stores one dead letter within its tenant's share and its stream's size. In a ring, it makes the room.
@@ -28,7 +25,7 @@ type letterWrite struct {
 	urgent  bool // see Letters.Store
 }
 
-func (w *letterWrite) size() int64  { return int64(w.letter.Size()) + recordOverhead }
+func (w *letterWrite) size() int64  { return int64(w.letter.Size()) + wire.StoredOverhead }
 func (w *letterWrite) isRing() bool { return w.def.DeadLetters.Overflow == config.OverflowRing }
 
 // start calls done once with the result. It does not block.

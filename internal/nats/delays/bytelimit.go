@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/nats-io/nats.go"
+
+	"github.com/fairlead/fairlead/internal/nats/wire"
 )
 
 const (
@@ -22,7 +24,7 @@ const (
 var errNoRoom = errors.New("a delayed job is due, but the queue has no room for it")
 
 // queuedSize returns how many bytes JetStream counts for m in the queue's stream.
-func queuedSize(m *nats.Msg) int64 { return int64(m.Size()) + storedOverhead }
+func queuedSize(m *nats.Msg) int64 { return int64(m.Size()) + wire.StoredOverhead }
 
 // byteLimit tracks the due jobs that the queue's max_bytes has refused since the mover last paused. Those jobs are set
 // aside, so that smaller jobs can overtake them. The zero value is ready to use.

@@ -9,10 +9,8 @@ import (
 )
 
 const (
-	// storedOverhead is the number of bytes that JetStream counts for a message besides its subject, headers and
-	// payload. recordOverhead adds the header of a conditional (fenced) write.
-	storedOverhead = 34
-	recordOverhead = storedOverhead + 64
+	// recordOverhead adds the header of a conditional (fenced) write to what JetStream counts for every message.
+	recordOverhead = wire.StoredOverhead + 64
 	// unfencedDivisor bounds unconditional writes. While the stream is at most half full, an agent may write
 	// 1/unfencedDivisor of a limit at once without a condition. A thousand agents that do so at the same moment still
 	// fit.

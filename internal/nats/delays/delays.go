@@ -97,6 +97,17 @@ func NewHandle(h nats.Header, at time.Time) string {
 
 // Store is like [Delays.Store].
 func (l Limited) Store(q config.Queue, m *nats.Msg, at, now time.Time, done func(names.Delayed, wire.PubAck, error)) {
+	subj, err := l.schedule(&q, m, 0, at, now)
+	if err != nil {
+		done(subj, wire.PubAck{}, err)
+		return
+	}
+	l.Write(q, m, subj.At, func(ack wire.PubAck, err error) { done(subj, ack, err) })
+}
+
+// schedule turns a message that is addressed to the queue into one for its delay stream, and returns its subject. It
+// refuses a job that could never enter the queue. omitted is the size of a payload that m lacks.
+func (l Limited) schedule(q *config.Queue, m *nats.Msg, omitted int64, at, now time.Time) (names.Delayed, error) {
 	d := l.delays
 	class, token, _ := names.Split(strings.TrimPrefix(m.Subject, d.Names.SubjectPrefix(q.Name)))
 	subj := names.Delayed{Class: class, Token: token, Handle: l.handle}
@@ -107,9 +118,8 @@ func (l Limited) Store(q config.Queue, m *nats.Msg, at, now time.Time, done func
 	}
 	subj.At = at
 	m.Header[headers.Published] = []string{now.UTC().Format(time.RFC3339Nano)}
-	if limit := q.Limits.MaxBytes; limit > 0 && queuedSize(d.copyOf(q.Name, subj, m.Header, m.Data, now)) > limit {
-		done(subj, wire.PubAck{}, &wire.FullError{Reason: wire.FullBytes})
-		return
+	if limit := q.Limits.MaxBytes; limit > 0 && queuedSize(d.copyOf(q.Name, subj, m.Header, m.Data, now))+omitted > limit {
+		return subj, &wire.FullError{Reason: wire.FullBytes}
 	}
 	prefix, due := d.Names.DelayPrefix(q.Name), subj
 	due.Due = true
@@ -119,7 +129,7 @@ func (l Limited) Store(q config.Queue, m *nats.Msg, at, now time.Time, done func
 	// The header is set by hand, because nats.go truncates the time to seconds and the job would be early.
 	m.Header["Nats-Schedule"] = []string{"@at " + at.UTC().Format(time.RFC3339Nano)}
 	delete(m.Header, headers.TTL) // the schedule must not expire before it is due
-	l.Write(q, m, at, func(ack wire.PubAck, err error) { done(subj, ack, err) })
+	return subj, nil
 }
 
 // Write stores a message unchanged in the queue's delay stream, and calls done once with the result. It refuses the
@@ -135,13 +145,16 @@ func (l Limited) Write(q config.Queue, m *nats.Msg, until time.Time, done func(w
 	if job, is := names.ParseDelayed(strings.TrimPrefix(m.Subject, d.Names.DelayPrefix(q.Name))); is {
 		w.token, w.tenantLimit, w.share = job.Token, q.Limits.MaxDelayedPerKey, l.limit
 	}
-	w.done = func(ack wire.PubAck, err error) {
-		if errors.Is(err, wire.ErrNobody) {
-			err = fmt.Errorf("%w (%s)", ErrNoStream, d.Names.DelayStream(q.Name))
-		}
-		done(ack, err)
-	}
+	w.done = func(ack wire.PubAck, err error) { done(ack, d.explainNoStream(q.Name, err)) }
 	d.gateOf(q.Name).admit(w)
+}
+
+// explainNoStream turns an error that says that nobody has answered into [ErrNoStream].
+func (d *Delays) explainNoStream(queue string, err error) error {
+	if errors.Is(err, wire.ErrNobody) {
+		return fmt.Errorf("%w (%s)", ErrNoStream, d.Names.DelayStream(queue))
+	}
+	return err
 }
 
 // levelOf returns the priority level that a delayed job has under the queue definition q.

@@ -16,9 +16,6 @@ import (
 // sampleLife is how long the size of a tenant's stored message is used before another one is read.
 const sampleLife = 10 * time.Second
 
-// recordOverhead is what JetStream counts for a message besides its subject, headers and payload.
-const recordOverhead = 34
-
 // view is the result of a look. After an error it is a store without limits.
 type view struct {
 	storage.Store
@@ -62,7 +59,7 @@ func (m *Meter) lookAtTenant(ctx context.Context, token string, t *tenant) (view
 	for _, from := range []uint64{v.first, (v.first + v.last) / 2} {
 		// The newest message may be the very write whose size is in doubt. Without a sample, the estimate uses the means.
 		if stored, _ := m.stream.Wire.Read(ctx, m.stream.Name, wire.Look{Seq: from, Filter: filter}); stored != nil && (size == 0 || stored.Seq < (from+v.last)/2) {
-			size = max(size, (&nats.Msg{Subject: stored.Subject, Header: stored.Header, Data: stored.Data}).Size()+recordOverhead)
+			size = max(size, (&nats.Msg{Subject: stored.Subject, Header: stored.Header, Data: stored.Data}).Size()+wire.StoredOverhead)
 		}
 	}
 	m.mu.Lock()
@@ -193,4 +190,12 @@ func (m *Meter) Holding(ctx context.Context, name api.Store, token string) (api.
 	h := v.Holding(name, api.Amount{Count: v.count, Bytes: t.sizes.Estimate(v.count, v.Store)})
 	h.AtShare = m.pressureOf(h.Held, v.Store) >= storage.AtShare
 	return h, err
+}
+
+// PressureAfter asks NATS what the tenant holds, and returns its pressure once the pending jobs are stored. It grants and
+// refuses nothing. Errors wrap those of package wire.
+func (m *Meter) PressureAfter(ctx context.Context, token string, pending storage.Pending) (storage.Pressure, error) {
+	h, err := m.Holding(ctx, "", token)
+	add(&h.Held, pending.Own.Count, pending.Own.Bytes)
+	return m.pressureOf(h.Held, storage.Store{Used: h.Used, Limit: h.Limit}.After(pending)), err
 }

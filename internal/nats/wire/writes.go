@@ -27,10 +27,18 @@ func Size(m *nats.Msg) int {
 	return size
 }
 
+// StoredOverhead is the number of bytes that JetStream counts for a message besides its subject, headers and payload.
+const StoredOverhead = 34
+
 // CheckSize returns an error that wraps [ErrTooLarge] if m plus headroom bytes exceeds the server's max_payload.
 func (w *Wire) CheckSize(m *nats.Msg, headroom int) error {
-	if size, limit := int64(Size(m)+headroom), w.MaxPayload(); size > limit {
-		return fmt.Errorf("%w: the payload has %d bytes, or %d with the headers, but the limit is %d", ErrTooLarge, len(m.Data), size, limit)
+	return w.CheckPayloadSize(len(m.Data), Size(m)-len(m.Data)+headroom)
+}
+
+// CheckPayloadSize is like [Wire.CheckSize], for a message of which only the sizes in bytes are known.
+func (w *Wire) CheckPayloadSize(payload, headers int) error {
+	if size, limit := int64(payload+headers), w.MaxPayload(); size > limit {
+		return fmt.Errorf("%w: the payload has %d bytes, or %d with the headers, but the limit is %d", ErrTooLarge, payload, size, limit)
 	}
 	return nil
 }

@@ -28,11 +28,11 @@ type StepReserve interface {
 	PublishFailed(queue string, err error)
 }
 
-func (pub *Publisher) admit(def *config.Queue, p *broker.Publication) error {
+func (pub *Publisher) admit(def *config.Queue, p *broker.Publication, size int) error {
 	if err := pub.node.Client.AdmitJob(p, def.Name); err != nil || def.Steps == nil {
 		return err
 	}
-	return pub.steps.AdmitPublish(def, len(p.Data))
+	return pub.steps.AdmitPublish(def, size)
 }
 
 // NewPublisher returns a publisher for a node. tracer may be nil.
@@ -43,7 +43,7 @@ func NewPublisher(n *Node, steps StepReserve, m *metrics.Metrics, tracer *tracin
 // Publish stores one job, and blocks until JetStream has confirmed it. Errors are API errors.
 func (pub *Publisher) Publish(ctx context.Context, queue string, p broker.Publication) (broker.Receipt, error) {
 	def, end := pub.begin(queue, &p)
-	if err := pub.admit(def, &p); err != nil {
+	if err := pub.admit(def, &p, len(p.Data)); err != nil {
 		return end(broker.Receipt{}, err)
 	}
 	return end(pub.node.Client.Publish(ctx, *def, p))
@@ -53,23 +53,36 @@ func (pub *Publisher) Publish(ctx context.Context, queue string, p broker.Public
 // and done must not block.
 func (pub *Publisher) PublishAsync(queue string, p broker.Publication, done func(broker.Receipt, error)) {
 	def, end := pub.begin(queue, &p)
-	if err := pub.admit(def, &p); err != nil {
+	if err := pub.admit(def, &p, len(p.Data)); err != nil {
 		done(end(broker.Receipt{}, err))
 		return
 	}
 	pub.node.Client.PublishAsync(def, p, func(r broker.Receipt, err error) { done(end(r, err)) })
 }
 
+// CheckPublish returns the API error that a publish would get now, or else whether it would be a duplicate. It stores
+// and reserves nothing.
+func (pub *Publisher) CheckPublish(ctx context.Context, queue string, p broker.Prospect) (duplicate bool, err error) {
+	def := pub.definition(queue)
+	if err = pub.admit(def, &p.Publication, p.Size); err == nil {
+		duplicate, err = pub.node.Client.Check(ctx, def, p)
+	}
+	return duplicate, apierror.Publish(queue, err)
+}
+
+func (pub *Publisher) definition(queue string) *config.Queue {
+	if applied, ok := pub.node.Applied(queue); ok {
+		return applied
+	}
+	followed, _ := pub.node.Definition(queue)
+	return &followed
+}
+
 // begin starts the tracing span of a publish. It returns the queue's definition, and a function that the caller must
 // call once with the broker's result. That function calls [Publisher.AnnounceStored], finishes the span and updates the
 // metrics. It returns the result, with any error converted to an API error.
 func (pub *Publisher) begin(queue string, p *broker.Publication) (def *config.Queue, end func(broker.Receipt, error) (broker.Receipt, error)) {
-	if applied, ok := pub.node.Applied(queue); ok {
-		def = applied
-	} else {
-		followed, _ := pub.node.Definition(queue)
-		def = &followed
-	}
+	def = pub.definition(queue)
 	span := func(broker.Receipt, error) {}
 	if pub.tracer != nil {
 		traced := *p // copy p, so that it escapes to the heap only when tracing is on
