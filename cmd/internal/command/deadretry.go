@@ -71,10 +71,7 @@ With --contains, the command shows how many dead letters match, and asks.`,
 				return err
 			}
 		}
-		r := api.DeadRetry{
-			Seqs: seqs, All: selected && q.ID == "", ID: q.ID, Key: q.Key, Reason: q.Reason, Kind: q.Kind,
-			Since: q.Since, DiedUntil: q.Until, Error: q.Error, Group: q.Group, Contains: q.Contains, Restart: *restart,
-		}
+		r := api.DeadRetry{Filter: q.Filter, DiedUntil: q.Until, Seqs: seqs, All: selected && q.ID == "", Restart: *restart}
 		if command.Flags().Changed("priority") {
 			if r.Priority, err = json.Marshal(*priority); err != nil {
 				return err

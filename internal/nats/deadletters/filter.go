@@ -21,9 +21,7 @@ const (
 
 // Filter selects dead letters. The zero value selects all.
 type Filter struct {
-	selection.Filter
-	// Contains is a text that the payload must have, or "". Each letter that meets the other conditions is then read.
-	Contains string
+	selection.Filter // with Contains, each letter that meets the other conditions is read
 	// Unsearched is called for each such letter whose payload cannot be searched. It may be nil.
 	Unsearched func(*Letter)
 	// FailedUntil excludes the jobs that have failed later, unless it is zero.
@@ -34,7 +32,7 @@ type Filter struct {
 
 // FilterOf returns the [Filter] that holds the conditions of an API query.
 func FilterOf(q api.DeadQuery) Filter {
-	return Filter{Filter: selection.OfDead(&q), Contains: q.Contains}
+	return Filter{Filter: selection.OfDead(&q)}
 }
 
 // Matches reports whether a dead letter meets all conditions except Contains.

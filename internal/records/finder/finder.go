@@ -246,7 +246,7 @@ func queryOf(q *api.JobQuery) tracker.Query {
 	if f.State == api.JobPaused {
 		query.State, query.Paused = api.JobRetrying, new(true)
 	}
-	if scan := (tracker.Scan{Reason: f.Reason, Error: f.Error, Group: f.Group, Contains: q.Contains}); scan != (tracker.Scan{}) || q.Slowest > 0 {
+	if scan := (tracker.Scan{Reason: f.Reason, Error: f.Error, Group: f.Group, Contains: f.Contains}); scan != (tracker.Scan{}) || q.Slowest > 0 {
 		query.Scan = &scan
 	}
 	return query
