@@ -49,6 +49,9 @@ func Compress(data []byte, overhead int) ([]byte, bool) {
 	return out.buf, true
 }
 
+// IsCompressed reports whether data begins like gzip.
+func IsCompressed(data []byte) bool { return bytes.HasPrefix(data, []byte("\x1f\x8b\x08")) }
+
 var errFull = errors.New("compression does not make the payload smaller")
 
 // boundedBuffer is a buffer whose Write fails once the content would reach limit bytes.

@@ -1,5 +1,5 @@
 // Package selection decides which jobs a set of filters selects. Lists of jobs, dead letters, reruns, the dashboard and
-// the fake agent all ask it, so a filter means the same everywhere. It is pure.
+// the fake agent all ask it, so a filter means the same everywhere. It does no I/O.
 //
 // A [Filter] compares what a list shows of a job. A [Text] searches a payload, which the caller has to read first.
 //
@@ -7,6 +7,7 @@
 //
 //   - A job and its dead letter match the same filters.
 //   - No error repeats the text of a search, because errors are logged.
+//   - However many searches run, only one at a time expands a large payload, and only up to [MaxExpanded].
 //
 // # Non-guarantees
 //

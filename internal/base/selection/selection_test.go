@@ -6,6 +6,7 @@ import (
 	"encoding/base64"
 	"fmt"
 	"net/url"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -40,6 +41,10 @@ func TestASearchFindsWhatAWorkerWouldSee(t *testing.T) {
 	}{
 		{"case", "Dear MÜLLER", "müller", Present},
 		{"sharp s", "Hauptstraße", "STRASSE", Present},
+		{"a decomposed name", "Re\u0301sume\u0301.pdf", "résumé", Present},
+		{"a decomposed text", `{"file":"R\u00e9sum\u00e9.pdf"}`, "re\u0301sume\u0301", Present},
+		{"an escaped accent", `{"file":"Re\u0301sume\u0301.pdf"}`, "résumé", Present},
+		{"a part of a syllable", "\u1112\u1161\u11ab", "하", Absent},
 		{"final sigma", "ΟΔΟΣ", "οδος", Present},
 		{"another text", "Dear Meier", "müller", Absent},
 		{"an empty payload", "", "a", Absent},
@@ -110,5 +115,44 @@ func TestParametersThatCannotSelectAreRefused(t *testing.T) {
 		if got := fmt.Sprint(Read(new(api.JobQuery), values, time.Now())); !strings.Contains(got, want) {
 			t.Errorf("%s: got %q, want %q", query, got, want)
 		}
+	}
+}
+
+func TestATextIsFoundAnywhereInALongPayload(t *testing.T) {
+	text := NewText("résumé 4711")
+	for before := 32<<10 - 20; before < 32<<10+5; before++ {
+		data := strings.Repeat("x", before) + "RE\u0301SUME\u0301 4711" + strings.Repeat("é", 40_000)
+		if got := text.In([]byte(data)); got != Present {
+			t.Errorf("after %d bytes: got %d", before, got)
+		}
+	}
+}
+
+func TestASearchExpandsAPayloadOnlyUpToItsLimit(t *testing.T) {
+	const compressed = `,"task":"t","compression":"application/x-gzip","argsrepr":"secret","kwargsrepr":"secret"`
+	for size, want := range map[int]Outcome{7 << 20: Present, 40 << 20: Unsearched} {
+		plain := `[["` + strings.Repeat("x", size) + `\"4711\""],{}]`
+		zipped, _ := payload.Compress([]byte(plain), 0)
+		for name, data := range map[string][]byte{"gzip": zipped, "Celery": []byte(celery(deflated(plain), compressed))} {
+			var before, after runtime.MemStats
+			runtime.ReadMemStats(&before)
+			got := NewText("4711").In(data)
+			runtime.ReadMemStats(&after)
+			if allocated := (after.TotalAlloc - before.TotalAlloc) >> 20; got != want || allocated > 48 {
+				t.Errorf("%s of %d MiB: got %d after allocating %d MiB, want %d", name, size>>20, got, allocated, want)
+			}
+		}
+	}
+}
+
+func BenchmarkSearch(b *testing.B) {
+	for name, word := range map[string]string{"ASCII": "Meier", "accents": "Müller"} {
+		b.Run(name, func(b *testing.B) {
+			data, text := []byte(`{"mail":"`+strings.Repeat("Dear "+word+", here is your invoice. ", 30)+`"}`), NewText("4711")
+			b.SetBytes(int64(len(data)))
+			for b.Loop() {
+				text.In(data)
+			}
+		})
 	}
 }

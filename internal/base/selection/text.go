@@ -4,19 +4,34 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"unicode"
 	"unicode/utf16"
 	"unicode/utf8"
+
+	"golang.org/x/text/unicode/norm"
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/internal/base/payload"
 	"github.com/fairlead/fairlead/internal/base/taskpayload"
 )
 
-// maxNesting is how many levels of escapes a search undoes. A string in JSON can hold further JSON.
-const maxNesting = 3
+const (
+	// maxNesting is how many levels of escapes a search undoes. A string in JSON can hold further JSON.
+	maxNesting = 3
+	// MaxExpanded is the size in bytes beyond which a compressed payload is not searched.
+	MaxExpanded = 8 << 20
+	// smallPayload is the size in bytes up to which payloads are searched in parallel.
+	smallPayload = 256 << 10
+	// foldChunk is about how many bytes of a payload are folded at a time.
+	foldChunk = 32 << 10
+)
+
+// largeSearch lets a process search one large payload at a time, because that takes several copies of the payload.
+var largeSearch sync.Mutex
 
 // Outcome is the result of a search in one payload.
 type Outcome uint8
@@ -44,48 +59,85 @@ func CheckText(text string) error {
 // Text searches payloads for one text. It is safe for concurrent use.
 type Text struct {
 	typed     []byte
-	unescaped []byte // for a text that was copied from a JSON payload, with its escapes
+	unescaped []byte // for a text that was copied from a JSON payload, with its escapes; nil if it has none
 }
 
 // NewText returns a search for the given text.
 func NewText(text string) Text {
-	return Text{typed: fold([]byte(text)), unescaped: fold(unescape([]byte(text)))}
+	t := Text{typed: appendFolded(nil, []byte(text))}
+	if strings.Contains(text, `\`) {
+		t.unescaped = appendFolded(nil, appendUnescaped(nil, []byte(text)))
+	}
+	return t
 }
 
-// In searches a payload as a worker would get it. It ignores case, and sees through gzip and JSON's escapes. Of a
-// framework's task, it searches only the arguments.
+// In searches a payload as a worker would get it. It ignores case and Unicode's normal forms, and sees through gzip and
+// JSON's escapes. Of a framework's task, it searches only the arguments. It can wait for another search.
 func (t Text) In(data []byte) Outcome {
-	if bytes.HasPrefix(data, []byte("\x1f\x8b\x08")) { // the app has compressed it, and has not said so
+	if len(data) <= smallPayload {
+		if outcome, tooLarge := t.within(data, smallPayload); !tooLarge {
+			return outcome
+		}
+	}
+	largeSearch.Lock()
+	defer largeSearch.Unlock()
+	outcome, _ := t.within(data, MaxExpanded)
+	return outcome
+}
+
+// within is like [Text.In], but expands nothing beyond limit bytes. tooLarge is true if that has left the search undecided.
+func (t Text) within(data []byte, limit int64) (_ Outcome, tooLarge bool) {
+	for i := 0; i < 2 && payload.IsCompressed(data); i++ { // the app may have compressed it before the agent did
 		var err error
-		if data, err = payload.Expand(data, 0); err != nil {
-			return Unsearched
+		if data, err = payload.Expand(data, limit); err != nil {
+			return Unsearched, errors.Is(err, payload.ErrTooLarge)
 		}
 	}
-	parts, complete := taskpayload.Arguments(data)
-	for _, part := range parts {
-		if t.isIn(part) {
-			return Present
-		}
+	parts, complete, err := taskpayload.Arguments(data, limit)
+	switch {
+	case slices.ContainsFunc(parts, t.isIn):
+		return Present, false
+	case !complete || err != nil:
+		return Unsearched, err != nil
 	}
-	if !complete {
-		return Unsearched
-	}
-	return Absent
+	return Absent, false
 }
 
 func (t Text) isIn(data []byte) bool {
 	if !looksLikeJSON(data) {
-		return bytes.Contains(fold(data), t.typed)
+		return containsFolded(data, t.typed, nil)
 	}
 	// The escapes themselves are never searched, or the number 2013 would be found in every \u2013.
+	var buffer []byte
 	for range maxNesting {
-		data = unescape(data)
-		if folded := fold(data); bytes.Contains(folded, t.typed) || !bytes.Equal(t.typed, t.unescaped) && bytes.Contains(folded, t.unescaped) {
+		if bytes.IndexByte(data, '\\') >= 0 {
+			data = appendUnescaped(slices.Grow(buffer[:0], len(data)), data) // from the second level on, this works in place
+			buffer = data
+		}
+		if containsFolded(data, t.typed, t.unescaped) {
 			return true
 		}
 		if !bytes.Contains(data, []byte(`\u`)) && !bytes.Contains(data, []byte(`\"`)) && !bytes.Contains(data, []byte(`\/`)) {
 			break
 		}
+	}
+	return false
+}
+
+// containsFolded reports whether the folded data has one of two folded texts. The second may be nil.
+func containsFolded(data, text, other []byte) bool {
+	var folded []byte
+	for len(data) > 0 {
+		end := min(foldChunk, len(data))
+		for end < len(data) && data[end] >= utf8.RuneSelf { // no character combines with an ASCII one that follows it
+			end++
+		}
+		overlap := folded[max(len(folded)-max(len(text), len(other)), 0):]
+		folded = appendFolded(append(folded[:0], overlap...), data[:end])
+		if bytes.Contains(folded, text) || other != nil && bytes.Contains(folded, other) {
+			return true
+		}
+		data = data[end:]
 	}
 	return false
 }
@@ -96,16 +148,20 @@ func looksLikeJSON(data []byte) bool {
 	return len(data) > 0 && strings.IndexByte(`{["`, data[0]) >= 0
 }
 
-// fold returns a copy of text in which the spellings that differ only in case are equal. It keeps invalid UTF-8. For
-// text that is mostly ASCII, it is several times as fast as bytes.ToLower.
-func fold(text []byte) []byte {
-	folded := make([]byte, 0, len(text))
-	for i := 0; i < len(text); {
+// appendFolded appends a form of text in which the spellings that differ only in case or in their normal form are equal. It
+// keeps invalid UTF-8. For text that is mostly ASCII, it is several times as fast as bytes.ToLower.
+func appendFolded(folded, text []byte) []byte {
+	folded = slices.Grow(folded, len(text))
+	for i, start, isNormal := 0, len(folded), false; i < len(text); {
 		if c := text[i]; c < utf8.RuneSelf {
 			if c-'A' <= 'Z'-'A' {
 				c += 'a' - 'A'
 			}
 			folded, i = append(folded, c), i+1
+			continue
+		}
+		if !isNormal { // text that is all ASCII never gets here
+			folded, text, i, isNormal = folded[:start], norm.NFC.Bytes(text), 0, true
 			continue
 		}
 		r, size := utf8.DecodeRune(text[i:])
@@ -122,13 +178,9 @@ func fold(text []byte) []byte {
 	return folded
 }
 
-// unescape replaces JSON's escapes, and leaves everything else. Unlike a decoder, it keeps the punctuation, so a search
-// for "order":17 works. It returns text itself if that has no backslash.
-func unescape(text []byte) []byte {
-	if bytes.IndexByte(text, '\\') < 0 {
-		return text
-	}
-	plain := make([]byte, 0, len(text))
+// appendUnescaped appends text to plain with JSON's escapes replaced. Unlike a decoder, it keeps the punctuation, so a
+// search for "order":17 works. No escape is shorter than its character, so plain may be text[:0].
+func appendUnescaped(plain, text []byte) []byte {
 	for {
 		at := bytes.IndexByte(text, '\\')
 		if at < 0 {

@@ -7,31 +7,35 @@ import (
 	"compress/bzip2"
 	"compress/zlib"
 	"encoding/base64"
+	"errors"
 	"io"
 	"strings"
 
 	"github.com/tidwall/gjson"
 )
 
-// maxBodyBytes limits the size of a Celery body after decompression, because any publisher can write one.
-const maxBodyBytes = 16 << 20
+// ErrTooLarge means that a Celery body expands beyond the caller's limit. Any publisher can write such a body.
+var ErrTooLarge = errors.New("the task's body is too large when decompressed")
 
 // Arguments returns the texts that hold the arguments of a framework's task, or the whole payload if it is no such task.
-// complete is false if some arguments may be missing, because the agent cannot decode them.
-func Arguments(payload []byte) (parts [][]byte, complete bool) {
+// complete is false if some arguments may be missing, because the agent cannot decode them. limit and the error are those
+// of [CeleryBody].
+func Arguments(payload []byte, limit int64) (parts [][]byte, complete bool, err error) {
 	switch {
 	case IsCelery(payload):
-		return celeryArguments(payload)
+		body, err := CeleryBody(payload, limit)
+		parts, complete = celeryArguments(payload, body)
+		return parts, complete, err
 	case hasMember(payload, "job_class"):
 		if arguments := gjson.GetBytes(payload, "arguments"); arguments.IsArray() {
-			return rawOf(arguments), true
+			return rawOf(arguments), true, nil
 		}
 	case hasMember(payload, "kwargs") && hasMember(payload, "enqueued_at") && hasMember(payload, "task"):
 		if call := gjson.GetManyBytes(payload, "args", "kwargs"); call[0].IsArray() && call[1].IsObject() {
-			return rawOf(call...), true
+			return rawOf(call...), true, nil
 		}
 	}
-	return [][]byte{payload}, true
+	return [][]byte{payload}, true, nil
 }
 
 // hasMember reports whether the payload is an object with that member. Most payloads need no parsing for the answer.
@@ -53,33 +57,33 @@ func IsCelery(payload []byte) bool {
 }
 
 // CeleryBody returns the body of a kombu envelope as its serializer wrote it. It returns nil if the body is damaged, or
-// is compressed with a method other than zlib and bzip2.
-func CeleryBody(payload []byte) []byte {
+// is compressed with a method other than zlib and bzip2. It returns [ErrTooLarge] if the body expands beyond limit bytes.
+func CeleryBody(payload []byte, limit int64) ([]byte, error) {
 	body, err := base64.StdEncoding.DecodeString(gjson.GetBytes(payload, "body").Str)
-	if err != nil {
-		return nil
-	}
 	var plain io.Reader
-	switch gjson.GetBytes(payload, "headers.compression").Str {
-	case "":
-		return body
-	case "application/x-gzip": // kombu's name for zlib
-		if plain, err = zlib.NewReader(bytes.NewReader(body)); err != nil {
-			return nil
-		}
-	case "application/x-bz2":
+	switch compression := gjson.GetBytes(payload, "headers.compression").Str; {
+	case err != nil:
+	case compression == "":
+		return body, nil
+	case compression == "application/x-gzip": // kombu's name for zlib
+		plain, err = zlib.NewReader(bytes.NewReader(body))
+	case compression == "application/x-bz2":
 		plain = bzip2.NewReader(bytes.NewReader(body))
-	default:
-		return nil
 	}
-	if body, err = io.ReadAll(io.LimitReader(plain, maxBodyBytes+1)); err != nil || len(body) > maxBodyBytes {
-		return nil
+	if body = nil; plain != nil && err == nil {
+		body, err = io.ReadAll(io.LimitReader(plain, limit+1))
 	}
-	return body
+	switch {
+	case int64(len(body)) > limit:
+		return nil, ErrTooLarge
+	case err != nil:
+		body = nil
+	}
+	return body, nil
 }
 
-func celeryArguments(payload []byte) (parts [][]byte, complete bool) {
-	body, fields := CeleryBody(payload), gjson.GetBytes(payload, "headers")
+func celeryArguments(payload, body []byte) (parts [][]byte, complete bool) {
+	fields := gjson.GetBytes(payload, "headers")
 	isJSON := gjson.GetBytes(payload, "content-type").Str == "application/json" && body != nil || gjson.ValidBytes(body)
 	switch isTask := fields.Get("task").Exists(); {
 	case isTask && isJSON:

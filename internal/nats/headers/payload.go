@@ -59,10 +59,8 @@ func Show(data []byte, f Fields, limit int64) api.Content {
 
 // Search looks for a text in the payload of a stored message, which it decompresses if necessary.
 func Search(text selection.Text, h nats.Header, data []byte) selection.Outcome {
-	f := ReadOwn(h)
-	plain, err := Expand(data, f.Compressed, f.Size, 0)
-	if err != nil {
+	if !payload.IsCompressed(data) && ReadOwn(h).Compressed { // it is damaged
 		return selection.Unsearched
 	}
-	return text.In(plain)
+	return text.In(data)
 }

@@ -44,7 +44,9 @@ var uuidPattern = regexp.MustCompile(`[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12
 // Pickle and msgpack store an id as plain text. So any UUID counts, unless it is an argument or names an earlier task. The
 // part of a group is left alone, because its body may name its chord's callback.
 func followersOfEncoded(payload []byte) (ids []string) {
-	body, fields := taskpayload.CeleryBody(payload), gjson.GetBytes(payload, "headers")
+	const maxBodyBytes = 16 << 20
+	body, _ := taskpayload.CeleryBody(payload, maxBodyBytes) // a larger body names no follower
+	fields := gjson.GetBytes(payload, "headers")
 	switch {
 	case gjson.ValidBytes(body):
 		return followersIn(gjson.GetBytes(body, "2"))
