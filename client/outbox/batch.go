@@ -28,13 +28,15 @@ type batchResult struct {
 func (r *relay) moveBatch(ctx context.Context, skip *skipList) (batchResult, error) {
 	held, rows, err := r.claim(ctx, skip)
 	if err != nil || held == nil {
+		r.holds.searching = false
 		return batchResult{}, err
 	}
 	// A row that is published but not deleted becomes a second job if no relay runs within dedup_window.
 	ctx, cancel := withGrace(ctx)
 	defer cancel()
 	stopRenewing := keepRenewed(ctx, held)
-	result := r.publish(ctx, rows)
+	result := r.publish(ctx, rows, skip.maxRows())
+	r.holds.searching = result.more && len(result.confirmed) == 0 && len(skip.retried) == 0
 	stopRenewing()
 	ctx, cancel = context.WithTimeout(ctx, databaseTimeout)
 	defer cancel()
@@ -72,7 +74,7 @@ func (r *relay) claim(ctx context.Context, skip *skipList) (claim, []row, error)
 
 // publish sends rows to the agent, queue by queue. Refusing a job takes the agent longer than storing it. So a queue's
 // requests start small and grow, and each leaves out the tenants that an earlier one found without room.
-func (r *relay) publish(ctx context.Context, rows []row) (result batchResult) {
+func (r *relay) publish(ctx context.Context, rows []row, maxRows int) (result batchResult) {
 	var queues []string
 	byQueue, size := map[string][]*row{}, 0
 	for i := range rows {
@@ -81,12 +83,12 @@ func (r *relay) publish(ctx context.Context, rows []row) (result batchResult) {
 			queues = append(queues, queue)
 		}
 		byQueue[queue] = append(byQueue[queue], &rows[i])
-		size += rows[i].size()
+		size += rows[i].sizeAmong(maxRows)
 	}
 	result.published, result.found, result.more = map[string]int{}, true, size >= maxBatchBytes
 	began := time.Now()
 	for _, queue := range queues {
-		for rest, limit := byQueue[queue], firstRequestRows; len(rest) > 0; limit *= requestGrowth {
+		for rest, limit := byQueue[queue], firstRequestRows; len(rest) > 0; limit = min(limit*requestGrowth, maxBatchRows) {
 			if time.Since(began) >= requestTimeout {
 				result.more = true
 				return result

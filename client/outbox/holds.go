@@ -83,6 +83,8 @@ func requestRefusal(r *row, err error) refusal {
 type holds struct {
 	byScope   map[scope]hold
 	nextRetry time.Time // batches that begin earlier retry nothing
+	// searching is true while batches find nothing but newly refused rows.
+	searching bool
 }
 
 type hold struct {
@@ -95,19 +97,27 @@ type hold struct {
 type skipList struct {
 	queues, tenants, ids []string
 	retried              []scope // the holds that do not apply to this batch
+	extraRows            int     // how many rows the batch may have beyond maxBatchRows
 }
+
+func (l *skipList) maxRows() int { return maxBatchRows + l.extraRows }
 
 // plan decides what the next batch skips. It retries the holds that expired first, as far as their rows fit into one
 // batch. Such batches are pollInterval apart, so other rows get their turn however many holds there are.
 func (h *holds) plan(now time.Time) *skipList {
 	skip := new(skipList)
+	// Each read passes over all skipped rows. So while the relay searches for a row that it can publish, a batch may be as
+	// long as that list. The search then takes linear time, and not quadratic.
+	if h.searching {
+		skip.extraRows = max(len(h.byScope)-maxBatchRows, 0)
+	}
 	type expiry struct {
 		scope
 		until time.Time
 	}
 	var expired []expiry
 	for s, held := range h.byScope {
-		if now.Before(held.until) || now.Before(h.nextRetry) {
+		if now.Before(held.until) || now.Before(h.nextRetry) || skip.extraRows > 0 {
 			skip.add(s)
 		} else {
 			expired = append(expired, expiry{s, held.until})

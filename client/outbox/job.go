@@ -77,13 +77,16 @@ type row struct {
 	ownID, kind string
 }
 
-// size returns how much of maxBatchBytes the row uses. A small row counts as larger, so that one budget limits both the
-// bytes and the rows of a batch.
-func (r *row) size() int {
+// size returns how much of maxBatchBytes the row uses in a batch of the usual length.
+func (r *row) size() int { return r.sizeAmong(maxBatchRows) }
+
+// sizeAmong is like size, in a batch of at most the given number of rows. A small row counts as larger, so that one budget
+// limits both the bytes and the rows of a batch.
+func (r *row) sizeAmong(rows int) int {
 	if r.oversized {
 		return maxBatchBytes
 	}
-	return max(len(r.payload)+len(r.options), minRowBytes)
+	return max(len(r.payload)+len(r.options), (maxBatchBytes+rows-1)/rows)
 }
 
 // writeLine appends the row's line of a batch to lines. Its options override the values from its other columns.

@@ -34,17 +34,17 @@ func postgresStatements(name string) *statements {
 		// spares it from loading the payloads that do not fit. A row that is too large for any job has null in place of its
 		// texts. "offset 0" makes PostgreSQL measure each row only once.
 		oldest: fmt.Sprintf(`with oldest as (
-				select id, queue, tenant, payload, options %[5]s limit %[1]d for update skip locked
+				select id, queue, tenant, payload, options %[1]s limit $5::bigint for update skip locked
 			), measured as (
 				select *, coalesce(%[2]s + %[3]s, $4::bigint) as bytes from oldest offset 0
 			), sized as (
 				select *, row_number() over earlier as n, sum(bytes) over earlier as total
 				from measured window earlier as (rows unbounded preceding)
 			)
-			select id::text, substr(queue, 1, %[6]d), substr(tenant, 1, %[6]d),
+			select id::text, substr(queue, 1, %[5]d), substr(tenant, 1, %[5]d),
 				case when bytes < $4::bigint then payload::text end, case when bytes < $4::bigint then options::text end
 			from sized limit (select n from sized where total >= %[4]d limit 1)`,
-			maxBatchRows, textBytes("payload"), textBytes("options"), maxBatchBytes, waiting, maxNameLength),
+			waiting, textBytes("payload"), textBytes("options"), maxBatchBytes, maxNameLength),
 		sized:  true,
 		delete: `delete from ` + name + ` where ` + hasID,
 		park:   `update ` + name + ` set due = ` + parkedTime + ` where ` + hasID,

@@ -42,7 +42,7 @@ create table outbox_lease (
 ) strict;
 `
 
-// A batch ends with the row that reaches maxBatchBytes, so it holds any one row, and at most maxBatchRows.
+// A batch ends with the row that reaches maxBatchBytes, so it holds any one row, and usually at most maxBatchRows.
 const (
 	maxBatchRows  = 1000
 	minRowBytes   = 8 << 10
@@ -60,7 +60,7 @@ const maxNameLength = 1024
 type statements struct {
 	insert string // takes a list of [queue, tenant, payload, options]
 	oldest string // takes the queues, the tenants and the ids to skip, and returns the columns of a row
-	sized  bool   // oldest also takes maxRowBytes
+	sized  bool   // oldest also takes maxRowBytes, and the number of rows
 	delete string // takes a list of ids
 	stats  string // returns the number of rows, and the age of the oldest in seconds
 
@@ -129,7 +129,7 @@ type querier interface {
 func (t *table) read(ctx context.Context, from querier, skip *skipList) (batch []row, err error) {
 	args := skip.arguments()
 	if t.sized {
-		args = append(args, maxRowBytes(t.largestPayload))
+		args = append(args, maxRowBytes(t.largestPayload), skip.maxRows())
 	}
 	rows, err := from.QueryContext(ctx, t.oldest, args...)
 	if err != nil {
@@ -143,7 +143,7 @@ func (t *table) read(ctx context.Context, from querier, skip *skipList) (batch [
 		}
 		r.oversized = r.payload == nil && r.options == nil
 		batch = append(batch, r)
-		size += r.size()
+		size += r.sizeAmong(skip.maxRows())
 	}
 	return batch, rows.Err()
 }

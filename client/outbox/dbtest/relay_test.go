@@ -305,3 +305,28 @@ func TestARepeatedRowIsOneJobWhateverItsDedup(t *testing.T) {
 	}
 	expect.Equal(t, "the jobs", got, []string{"1map[]", "2map[region:eu]", "3map[]", "4map[]"})
 }
+
+// Each read passes over the rows that were refused before, so the number of reads must grow far more slowly than theirs.
+func TestAGoodRowBehindManyRefusedOnesTakesFewReads(t *testing.T) {
+	onEachDatabase(t, func(t *testing.T, d *database) {
+		const refused = 20_000
+		a, written, p := startAgent(t), ledger{}, new(probe)
+		d.flood(refused, "'acme'")
+		d.exec(`update outbox set options = '[]'`)
+		d.commit(written.next(1500, "mail", "acme")...)
+		batches, db := 0, p.database(d.driver, d.source)
+		defer db.Close()
+		p.step = func(name string) {
+			if name == stepCommitted {
+				batches++
+			}
+		}
+		published, _ := d.box(p.agent(a.Socket())).RelayOnce(t.Context(), db) // the error names refused rows
+		expect.Equal(t, "published rows", published, 1500)
+		expect.Equal(t, "the jobs", numbers(t, a.jobs("mail")), written.want)
+		expect.Equal(t, "the lines of the longest request", slices.Max(p.linesByRequest()) <= 1000, true)
+		if batches > 7 {
+			t.Errorf("the relay read %d batches, want at most 7", batches)
+		}
+	})
+}
