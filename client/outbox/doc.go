@@ -39,7 +39,6 @@
 //   - A job with the ID of an earlier job of its tenant is a duplicate, whatever its Kind, unless Dedup or Replace say
 //     otherwise. Relay logs such a row. A repeated row with Replace replaces again. The agent also forgets the id of a job
 //     that was cancelled, purged, evicted, expired or erased.
-//   - A repeated row with both ID and At becomes two jobs once its time has passed, unless it has Dedup or Replace.
 //   - Later rows of a batch can overtake a row for which the agent returns an error. The order is also lost if a relay of
 //     another kind reads the table, or if PostgreSQL's clock steps back.
 //   - The table is not shared fairly. Rows leave it oldest first, so a flood that the agent accepts delays later rows.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/fairlead/fairlead/internal/base/names"
 	"github.com/fairlead/fairlead/internal/core/ids"
 	"github.com/fairlead/fairlead/internal/core/queue"
 	"github.com/fairlead/fairlead/internal/nats/headers"
@@ -70,9 +71,9 @@ func (j *publishOp) awaitIDStatus(m *nats.Msg, holder uint64) (queue.Standing, e
 		s, err := j.publisher.idStatuses.ask(queue.Holder{Seq: holder, ID: j.qualifiedID()})
 		// Unless the publisher has asked otherwise, delayed and undelayed jobs are not duplicates of each other.
 		switch {
-		case j.dedupsAcrossDelay():
+		case j.dedupsAcrossDelay(), j.repeatsDelayed(s.Delayed):
 		case !isStandIn(m.Header):
-			s.Delayed, s.Expected = ids.Claim{}, false
+			s.Delayed, s.Expected = ids.Claim{}, s.Expected && !j.At.IsZero()
 		case s.Delayed.Taken:
 			s.Withdrawn = holder
 		}
@@ -80,4 +81,10 @@ func (j *publishOp) awaitIDStatus(m *nats.Msg, holder uint64) (queue.Standing, e
 			return s, err
 		}
 	}
+}
+
+// repeatsDelayed reports whether the publish repeats that of the delayed job which holds its id, after the job's time has
+// passed.
+func (j *publishOp) repeatsDelayed(holder ids.Claim) bool {
+	return !j.isDelayed() && holder.Taken && names.IsDueAt(holder.Holder, j.At)
 }

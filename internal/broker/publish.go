@@ -32,7 +32,7 @@ type Publication struct {
 	Plan   string           // the tenant's plan from now on; "" keeps the current plan
 	ID     string           // detects duplicates within the tenant; "" means no id
 	// Dedup says when a repeated ID is a duplicate. "" is like api.DedupWindow, except that a delayed job and an
-	// undelayed job are never duplicates of each other.
+	// undelayed job are duplicates of each other only if they have the same At.
 	Dedup     api.Dedup
 	Once      string // the token of this publish, or ""; see [api.OnceHeader]. It excludes Replace
 	Kind      string // what the job does; may be ""

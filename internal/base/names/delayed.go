@@ -65,6 +65,12 @@ func ParseHandle(s string) (at time.Time, ok bool) {
 	return time.UnixMicro(micros).UTC(), true
 }
 
+// IsDueAt reports whether handle belongs to a job that was published for the given time.
+func IsDueAt(handle string, at time.Time) bool {
+	due, _, _ := strings.Cut(formatHandle(at, 0), "-")
+	return strings.HasPrefix(handle, due+"-")
+}
+
 // Delayed is the parsed subject of a delayed job.
 type Delayed struct {
 	Due    bool   // the job is due, and about to be moved into its queue
