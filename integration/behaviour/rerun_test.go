@@ -3,6 +3,7 @@
 package behaviour
 
 import (
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"strings"
@@ -128,4 +129,38 @@ func TestAResumedActiveJobIsRefused(t *testing.T) {
 			a.RunNext(api.Settlement{Result: api.Ack})
 		}
 	})
+}
+
+func TestAResumedRerunFindsACopyThatHasEndedWithoutItsPayload(t *testing.T) {
+	cancel := func(a *harness.Agent) { a.MustRun("cancel", "jobs", "--id", "17") }
+	for name, end := range map[string]func(*harness.Agent){
+		"cancelled": cancel,
+		"purged":    func(a *harness.Agent) { a.MustRun("purge", "jobs", "--yes") },
+		"cancelled after an attempt": func(a *harness.Agent) {
+			a.RunNext(api.Settlement{Result: api.Nack, Delay: "1h"})
+			cancel(a)
+		},
+		"dead, and then purged": func(a *harness.Agent) {
+			a.RunNext(api.Settlement{Result: api.Reject})
+			a.MustRun("dead", "purge", "jobs", "--yes")
+		},
+	} {
+		harness.RunVirtually(t, name, func(t *testing.T) {
+			p := harness.StartPool(t, harness.StartNATS(t), 2, keptPayloads)
+			leader := p.Leader()
+			a := p.At(1 - leader)
+			a.Publish("jobs", "x", api.HeaderID, "17")
+			original := a.RunNext(api.Settlement{Result: api.Ack}).Seq
+			var first struct{ Token string }
+			if err := json.Unmarshal([]byte(a.MustRun("rerun", "jobs", "--all", "--yes", "-o", "json")), &first); err != nil || first.Token == "" {
+				t.Fatalf("the rerun has no token: %v", err)
+			}
+			end(a)
+			p.At(leader).Stop()
+			time.Sleep(3 * time.Minute) // longer than dedup_window
+			a.MustRun("rerun", "jobs", "--all", "--yes", "--resume", first.Token)
+			a.App("q").WantEmpty()
+			harness.Equal(t, "a new rerun is a duplicate", rerun(t, a, client.JobRef{Seq: original}).Duplicate, false)
+		})
+	}
 }

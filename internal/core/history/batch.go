@@ -44,7 +44,7 @@ type Entry struct {
 	// [RestoredBareTerm] if Bare is true.
 	Restored bool `json:"-"`
 	Bare     bool `json:"-"` // the journal says that the restored ack had no output
-	// Input is nil unless the job is done and its queue keeps payloads.
+	// Input is nil unless the queue keeps payloads, and the job is done or is the copy of a done job.
 	Input *Input `json:"kept_input,omitempty"`
 	// NeedsInput is true until the input has been read from the job's message.
 	NeedsInput bool `json:"-"`
@@ -112,7 +112,7 @@ func appendFitted(b []byte, e *Entry, maxBytes int) []byte {
 		return whole
 	}
 	if input != nil && input.Omitted == "" {
-		return appendFitted(b, &Entry{Job: e.Job, Input: &Input{Omitted: NoRoom}}, maxBytes)
+		return appendFitted(b, &Entry{Job: e.Job, Input: input.Omit(NoRoom)}, maxBytes)
 	}
 	shortened := Shortened(*job)
 	if short := appendEntry(b, &shortened, input); len(short)-len(b) <= maxBytes {

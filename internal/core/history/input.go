@@ -14,18 +14,29 @@ type Input struct {
 	// Omitted says why Header and Data are empty. It is "" if the input is kept.
 	Omitted Omission `json:"omitted,omitempty"`
 	Bytes   int      `json:"bytes,omitempty"` // with TooLarge, the size of the payload before compression
+	// RerunOf marks a job that is the copy of a done job. It is stored only beside Omitted, because Header has it otherwise.
+	RerunOf string `json:"rerun_of,omitempty"`
+}
+
+// Omit returns an input that says why it lacks its headers and payload, and still has the mark of a copy. in may be nil.
+func (in *Input) Omit(why Omission) *Input {
+	omitted := &Input{Omitted: why}
+	if in != nil {
+		omitted.RerunOf = in.RerunOf
+	}
+	return omitted
 }
 
 // Omission is a reason for which the history lacks a job's input.
 type Omission string
 
-// The values of Omission are stored, except for NotRecorded.
+// The values of Omission are stored.
 const (
 	TooLarge    Omission = "too_large"    // the payload exceeds history.max_payload
 	NoRoom      Omission = "no_room"      // the entry would not fit into a message
 	NoMemory    Omission = "no_memory"    // the leader held too many unwritten payloads
 	Unreadable  Omission = "unreadable"   // the leader could not read the job's message
-	NotRecorded Omission = "not_recorded" // the entry was written without the setting
+	NotRecorded Omission = "not_recorded" // the job is not done, or its entry was written without the setting
 )
 
 // Size estimates the bytes that the input adds to an entry. It is 0 for nil.
@@ -34,7 +45,7 @@ func (in *Input) Size() int {
 	if in == nil {
 		return 0
 	}
-	size := base64.StdEncoding.EncodedLen(len(in.Data))
+	size := base64.StdEncoding.EncodedLen(len(in.Data)) + len(in.RerunOf)
 	for name, values := range in.Header { // order does not matter for a sum
 		for _, value := range values {
 			size += perHeader + len(name) + len(value)
@@ -61,5 +72,8 @@ func appendInput(b []byte, in *Input) []byte {
 	}
 	b = append(base64.StdEncoding.AppendEncode(append(b, `},"data":"`...), in.Data), '"')
 	b = appendText(b, `,"omitted":`, string(in.Omitted))
+	if in.Omitted != "" {
+		b = appendText(b, `,"rerun_of":`, in.RerunOf)
+	}
 	return append(appendNumber(b, `,"bytes":`, in.Bytes), '}')
 }

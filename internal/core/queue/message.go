@@ -29,6 +29,7 @@ type Message struct {
 	Delayed   string    // the handle that it had while it was delayed, or ""
 	Published time.Time // when a delayed job was published; zero if unknown
 	Retried   bool      // it is a copy of a dead letter that is being retried
+	RerunOf   string    // the mark of a done job's copy, or ""
 	// Revived is true for the copy of a delayed job that seems to have run or ended before. It becomes a dead letter.
 	Revived bool
 	Size    int           // the bytes that it takes in memory

@@ -21,12 +21,20 @@ func (r Rerun) String() string {
 	return strings.TrimSpace(strconv.FormatUint(r.Original, 10) + " " + r.Token)
 }
 
-// ReadRerun parses the header [RerunOf]. It ignores that of a job from a source, which names a job of another queue.
-func ReadRerun(h nats.Header) Rerun {
-	seq, token, _ := strings.Cut(h.Get(RerunOf), " ")
-	if seq == "" || IsSourced(h) {
+// RerunMark returns the header [RerunOf]. It ignores that of a job from a source, which names a job of another queue.
+func RerunMark(h nats.Header) string {
+	if mark := h.Get(RerunOf); mark != "" && !IsSourced(h) {
+		return mark
+	}
+	return ""
+}
+
+// ParseRerun parses a value of the header [RerunOf].
+func ParseRerun(mark string) Rerun {
+	if mark == "" {
 		return Rerun{}
 	}
+	seq, token, _ := strings.Cut(mark, " ")
 	original, err := strconv.ParseUint(seq, 10, 64)
 	if err != nil {
 		return Rerun{}

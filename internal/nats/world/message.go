@@ -51,6 +51,7 @@ func (w *World) Parse(s *wire.Stored) *queue.Message {
 	if own {
 		fields := headers.ReadOwn(s.Header)
 		applyFields(q, &fields)
+		q.RerunOf = headers.RerunMark(s.Header)
 		w.applyPlainHeaders(&def, q, s.Header)
 	}
 	w.warnIfKeyFromIgnored(&def, q, s.Header)

@@ -117,7 +117,7 @@ func (f *Finder) EachDone(ctx context.Context, def *config.Queue, q api.JobQuery
 }
 
 // Copies searches the jobs that q selects for the copies that reruns with a token have made. It returns their sequences
-// by those of their originals. It cannot find a copy whose headers are gone, such as a cancelled one.
+// by those of their originals.
 func (f *Finder) Copies(ctx context.Context, queue string, q api.JobQuery, token string) (map[uint64]uint64, error) {
 	query, copies := queryOf(&q), map[uint64]uint64{}
 	query.Max, query.Scan = api.MaxJobsPage, &tracker.Scan{RerunToken: token}

@@ -60,7 +60,7 @@ func (x *queuedIndex) kindOf(n kindNumber) string {
 // in this function. Messages with that field are then read from the stream.
 func rowOf(m *queue.Message) queuedRow {
 	row := queuedRow{subject: m.Line, kindName: m.Kind, id: jobindex.IDOf(m.ID), summary: summary{delay: m.Delay > 0}}
-	if m.ID != "" && !m.Stored.IsZero() && m.Expires.IsZero() && m.Delayed == "" && !m.Retried && m.Replaces == nil && m.Lock == "" {
+	if m.ID != "" && !m.Stored.IsZero() && m.Expires.IsZero() && m.Delayed == "" && !m.Retried && m.Replaces == nil && m.Lock == "" && m.RerunOf == "" {
 		row.stored, row.fingerprint = m.Stored.UnixNano(), jobindex.FingerprintOf(m.Line, m.ID)
 	}
 	return row

@@ -94,16 +94,22 @@ func (t *Tracker) onEnded(c *queue.Transition) {
 	}
 	job.State, job.EndedAt = api.JobState(op.Why), now.UTC()
 	job.NextAt, job.Paused, job.PausedUntil = time.Time{}, "", time.Time{}
-	var input *history.Input
-	if op.Why == journal.Acked {
-		job.State, input = api.JobDone, t.attempts.inputs.of(op.Seq, t.q.Definition().KeptPayload())
+	var entry history.Entry
+	switch {
+	case op.Why == journal.Acked:
+		job.State, entry.Input = api.JobDone, t.attempts.inputs.of(op.Seq, t.q.Definition().KeptPayload())
 		t.attachOutput(&job, c.Settlement)
 		if c.Settlement != nil {
 			job.StepLog = c.Settlement.StepLog
 		}
+	case c.Message != nil && !c.Message.Stored.IsZero():
+		entry.Input = markOf(c.Message.RerunOf)
+	default:
+		entry.NeedsInput = true
 	}
+	entry.Job = job
 	dropped := t.recorder.dropped
-	t.record(history.Entry{Job: job, Input: input})
+	t.record(entry)
 	if s := c.Settlement; op.Why == journal.Acked && s != nil && s.Output != "" {
 		t.outputs[s] = t.recorder.dropped == dropped
 	}

@@ -82,18 +82,29 @@ func inputOf(h nats.Header, data []byte, limit int64) *history.Input {
 		size = max(size, f.Size)
 	}
 	if size > limit {
-		return &history.Input{Omitted: history.TooLarge, Bytes: int(size)}
+		return &history.Input{Omitted: history.TooLarge, Bytes: int(size), RerunOf: headers.RerunMark(h)}
 	}
-	return &history.Input{Header: headers.Copy(h), Data: data}
+	return &history.Input{Header: headers.Copy(h), Data: data, RerunOf: headers.RerunMark(h)}
+}
+
+// markOf returns what the history keeps of the input of a job that has ended without being done: only the mark of a copy, so
+// that a resumed rerun does not make that copy again. It returns nil for any other job.
+func markOf(rerunOf string) *history.Input {
+	if rerunOf == "" {
+		return nil
+	}
+	return &history.Input{Omitted: history.NotRecorded, RerunOf: rerunOf}
 }
 
 // planInput decides where the input of a new entry comes from. While the history is slow or failing, inputs must not take the
 // room of entries in the buffer.
 func (t *Tracker) planInput(e *history.Entry) {
 	switch r := &t.recorder; {
-	case e.State != api.JobDone || t.q.Definition().KeptPayload() == 0:
+	case t.q.Definition().KeptPayload() == 0:
+		e.Input, e.NeedsInput = nil, false
+	case e.State != api.JobDone:
 	case r.size > maxInputBytes && (r.slow || r.failure != nil):
-		e.Input = &history.Input{Omitted: history.NoMemory}
+		e.Input = e.Input.Omit(history.NoMemory)
 	case e.Input == nil:
 		e.NeedsInput = true
 	}
@@ -110,13 +121,19 @@ func (r *inputReads) fill(e *history.Entry, m *wire.Stored) {
 	if !e.NeedsInput || r.limit == 0 {
 		return
 	}
+	if e.State != api.JobDone {
+		if m != nil {
+			e.Input, e.NeedsInput = markOf(headers.RerunMark(m.Header)), false
+		}
+		return
+	}
 	if m == nil { // NeedsInput stays set, so a write that fails tries again
 		e.Input = &history.Input{Omitted: history.Unreadable}
 		return
 	}
 	e.Input, e.NeedsInput = inputOf(m.Header, m.Data, r.limit), false
 	if e.Input.Omitted == "" && r.size.Add(int64(e.Input.Size())) > maxInputBytes {
-		e.Input = &history.Input{Omitted: history.NoMemory}
+		e.Input = e.Input.Omit(history.NoMemory)
 	}
 }
 

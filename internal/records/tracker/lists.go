@@ -173,7 +173,9 @@ func (s *search) tableRows(table iter.Seq[*jobs.Job]) iter.Seq2[idkeeper.Place, 
 func (s *search) endedRows(below uint64) iter.Seq2[idkeeper.Place, bool] {
 	ofTenant, states := jobindex.OfTenant(s.Key), []api.JobState{s.State}
 	if s.State == "" { // the list has already covered the dead letters
-		states = slices.DeleteFunc(api.JobStates(), func(state api.JobState) bool { return state == api.JobDead && s.def.DeadLetters.Enabled })
+		// A dead job is listed as its dead letter. A search for copies must also find those whose letters are gone.
+		hasLetters := s.def.DeadLetters.Enabled && (s.Scan == nil || s.Scan.RerunToken == "")
+		states = slices.DeleteFunc(api.JobStates(), func(state api.JobState) bool { return state == api.JobDead && hasLetters })
 	}
 	return func(yield func(idkeeper.Place, bool) bool) {
 		for e := range s.catalog.Below(below) {

@@ -1,6 +1,7 @@
 package tracker
 
 import (
+	"cmp"
 	"errors"
 	"time"
 
@@ -193,7 +194,7 @@ func (c scanner) passOver(e *history.Entry) (unsearched *Found, settled bool) {
 	case hasExpired(&c.def, &e.Job):
 		return nil, true
 	case e.State != api.JobDone || c.def.KeptPayload() == 0:
-		e.Input = &history.Input{Omitted: history.NotRecorded}
+		e.Input = e.Input.Omit(history.NotRecorded)
 	case e.Input != nil && e.Input.Omitted != "" && e.Input.Omitted != history.TooLarge:
 		e.Input = nil
 	}
@@ -242,7 +243,7 @@ func (c scanner) lookUp(r ref, input *history.Input) (*Found, error) {
 		return nil, err
 	}
 	if input == nil && c.Scan.needsInputs() {
-		if f.Job.State != api.JobDone || c.def.KeptPayload() == 0 {
+		if f.Job.State != api.JobDone && c.Scan.RerunToken == "" || c.def.KeptPayload() == 0 {
 			input = &history.Input{Omitted: history.NotRecorded}
 		} else if input, err = c.findInput(f.Job.Seq); err != nil {
 			return nil, err
@@ -255,7 +256,7 @@ func (c scanner) lookUp(r ref, input *history.Input) (*Found, error) {
 // does not match.
 func (c scanner) judge(f *Found, input *history.Input) *Found {
 	if token := c.Scan.RerunToken; token != "" {
-		copied := headers.ReadRerun(input.Header)
+		copied := headers.ParseRerun(cmp.Or(input.RerunOf, headers.RerunMark(input.Header)))
 		if copied.Token != token {
 			return nil
 		}

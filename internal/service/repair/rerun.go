@@ -144,7 +144,7 @@ func (s *Service) copyOf(job *api.Job, input *history.Input, why string) (jobCop
 	if input == nil {
 		return c, notRerunnable(job, "it has no payload: %s", why)
 	}
-	c.original = cmp.Or(headers.ReadRerun(input.Header).Original, job.Seq)
+	c.original = cmp.Or(headers.ParseRerun(headers.RerunMark(input.Header)).Original, job.Seq)
 	f, limit := headers.Read(input.Header), s.Queue.Limits.MaxPayload
 	data, err := headers.Expand(input.Data, f.Compressed, f.Size, limit)
 	switch {
