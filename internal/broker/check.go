@@ -7,7 +7,6 @@ import (
 
 	"github.com/nats-io/nats.go"
 
-	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/config"
 	"github.com/fairlead/fairlead/internal/base/names"
 	"github.com/fairlead/fairlead/internal/broker/lanes"
@@ -150,10 +149,7 @@ func (j *publishOp) checkRoom(ctx context.Context, m *nats.Msg, p *Prospect) err
 	}
 	overhead := int64(m.Size() + wire.StoredOverhead)
 	size, pending := overhead+int64(p.Size), p.Pending.WithOverhead(overhead)
-	store := storage.Store{
-		Used:  api.Amount{Count: int64(info.State.Messages), Bytes: int64(info.State.Bytes)},
-		Limit: api.Amount{Count: info.Config.MaxMessages, Bytes: info.Config.MaxBytes},
-	}.After(pending)
+	store := info.Store().After(pending)
 	full := func(reason string) error { return &wire.FullError{Reason: reason} }
 	switch share := j.shareLimit(); {
 	case store.Limit.Bytes > 0 && size > store.Limit.Bytes:

@@ -39,8 +39,7 @@ func (m *Meter) look(ctx context.Context, filter string) (v view, _ error) {
 	for _, n := range info.State.Subjects {
 		v.count += int64(n)
 	}
-	v.Used = api.Amount{Count: int64(info.State.Messages), Bytes: int64(info.State.Bytes)}
-	v.Limit = api.Amount{Count: max(info.Config.MaxMessages, 0), Bytes: max(info.Config.MaxBytes, 0)}
+	v.Store = info.Store()
 	v.first, v.last = info.State.FirstSeq, info.State.LastSeq
 	return v, nil
 }

@@ -9,6 +9,9 @@ import (
 	"time"
 
 	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/internal/core/storage"
 )
 
 // listTimeout is the default timeout for one page of a stream's subjects.
@@ -38,14 +41,23 @@ type StreamInfo struct {
 		Leader string `json:"leader"`
 	} `json:"cluster"`
 	State struct {
-		Messages uint64            `json:"messages"`
-		Bytes    uint64            `json:"bytes"`
-		FirstSeq uint64            `json:"first_seq"`
-		LastSeq  uint64            `json:"last_seq"`
-		LastTime time.Time         `json:"last_ts"` // when the message at LastSeq was stored
-		Subjects map[string]uint64 `json:"subjects"`
+		Messages  uint64            `json:"messages"`
+		Bytes     uint64            `json:"bytes"`
+		FirstSeq  uint64            `json:"first_seq"`
+		FirstTime time.Time         `json:"first_ts"` // when the message at FirstSeq was stored
+		LastSeq   uint64            `json:"last_seq"`
+		LastTime  time.Time         `json:"last_ts"` // when the message at LastSeq was stored
+		Subjects  map[string]uint64 `json:"subjects"`
 	} `json:"state"`
 	Created time.Time `json:"created"`
+}
+
+// Store returns the stream's use and its limits.
+func (i *StreamInfo) Store() storage.Store {
+	return storage.Store{
+		Used:  api.Amount{Count: int64(i.State.Messages), Bytes: int64(i.State.Bytes)},
+		Limit: api.Amount{Count: max(i.Config.MaxMessages, 0), Bytes: max(i.Config.MaxBytes, 0)},
+	}
 }
 
 // Subjects returns a stream's info with the message count of each subject that matches filter. It fetches and merges

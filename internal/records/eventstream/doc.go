@@ -26,6 +26,6 @@
 //   - The number of dropped events is an estimate while events keep arriving, because the counts are not taken at the
 //     same moment.
 //   - Events that are stored and dropped between two measurements cannot be counted. The report then only says that
-//     some may be lost.
+//     some may be lost, and only if the queue is at least half full or lags.
 //   - Nothing is reported about events that are stored and dropped while no agent leads a queue that was keeping up.
 package eventstream

@@ -25,6 +25,7 @@ func Interval(maxAge time.Duration) time.Duration {
 type Meter struct {
 	start   uint64 // the subscription's start sequence; 0 before the first measurement
 	cleared uint64 // no event up to this sequence is waiting to be copied
+	copies  uint64 // how many events the queue had received at the previous measurement
 
 	pauses  []journal.SourcePosition // positions that findSkipped has yet to check
 	checked checkedState
@@ -100,6 +101,9 @@ func (m *Meter) update(ctx context.Context, s *Stream, q *config.Queue, now *mea
 		return nil
 	}
 	from := max(start-1, copied, m.cleared) + 1
+	if err := m.noteUnseenDrops(ctx, s, q, now, from, watched); err != nil {
+		return err
+	}
 	oldest, err := s.firstEvent(ctx, q, from)
 	if err != nil {
 		return err
@@ -131,6 +135,24 @@ func (m *Meter) update(ctx context.Context, s *Stream, q *config.Queue, now *mea
 		m.cleared = oldest.Seq - 1
 	}
 	return nil
+}
+
+// noteUnseenDrops reports a possible loss if the event stream has dropped events from the given sequence on that no
+// measurement has seen, while the queue may have been full. A flood can do that within a moment, and leaves no other trace.
+func (m *Meter) noteUnseenDrops(ctx context.Context, s *Stream, q *config.Queue, now *measurement, from uint64, watched bool) error {
+	state, received := &now.stream.State, now.position.Copies-min(m.copies, now.position.Copies)
+	m.copies = now.position.Copies
+	if !watched { // the events may have been dropped long ago, and have been for other queues
+		watched, received = now.stream.Now.Sub(state.FirstTime) < 2*Interval(now.stream.Config.MaxAge), 0
+	}
+	if !watched || from >= state.FirstSeq || now.report.Backlog.Count > 0 { // lostSince accounts for a known backlog
+		return nil
+	}
+	crowded, err := s.isCrowded(ctx, q, received)
+	if crowded {
+		now.report.LostAt = time.Now().UTC()
+	}
+	return err
 }
 
 // lostSince returns how many events the event stream has dropped without copying them into the queue, since the

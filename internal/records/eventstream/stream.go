@@ -50,6 +50,18 @@ func (s *Stream) MaxAge(ctx context.Context) (age time.Duration, known bool) {
 	return info.Config.MaxAge, true
 }
 
+// isCrowded reports whether the queue is at least half full, if it still had the given number of jobs that it has just
+// received. It may then have refused an event.
+func (s *Stream) isCrowded(ctx context.Context, q *config.Queue, received uint64) (bool, error) {
+	info, err := s.Wire.Info(ctx, s.Names.Stream(q.Name), "", 0)
+	if err != nil {
+		return false, err
+	}
+	queue := info.Store()
+	queue.Used.Count += int64(received)
+	return queue.IsCrowded(), nil
+}
+
 // firstEvent returns the first event that matches the queue's subscription, starting at the given sequence. It returns
 // nil if there is none.
 func (s *Stream) firstEvent(ctx context.Context, q *config.Queue, from uint64) (first *wire.Stored, err error) {

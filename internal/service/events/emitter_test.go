@@ -1,6 +1,7 @@
 package events
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -47,6 +48,31 @@ func TestAFullQueueReportsItsLagAndThenItsLoss(t *testing.T) {
 			f.Want("lag, loss, warnings", want, s.Subscriptions[0].Lag, s.Subscriptions[0].AgedOut, len(s.Warnings))
 		}
 	})
+}
+
+func TestAFloodThatDropsWaitingEventsBetweenTwoMeasurementsIsReported(t *testing.T) {
+	const file = `
+events: {max_bytes: 1MiB}
+queues: [{name: q, subscribe: [orders.created], limits: {max_messages: 2}}, {name: audit, subscribe: [orders.created]}]`
+	for _, idle := range []time.Duration{0, time.Minute + 100*time.Millisecond} {
+		servicetest.Run(t, file, func(t *testing.T, f *servicetest.Fixture) {
+			em := New(f.Node)
+			f.Go(em.WatchSubscriptions)
+			time.Sleep(idle)
+			emit(t, em, "orders.created", 5)
+			time.Sleep(500 * time.Millisecond)
+			for range 30 {
+				_, err := em.Emit(t.Context(), broker.Publication{Kind: "users.created", Data: make([]byte, 100_000)}, nil)
+				servicetest.Must(t, err)
+			}
+			time.Sleep(1500 * time.Millisecond)
+			var s api.AgentStatus
+			em.DescribeSubscriptions(&s)
+			if len(s.Warnings) != 1 || !strings.HasPrefix(s.Warnings[0], "queue q ") || !strings.Contains(s.Warnings[0], "lost events") {
+				t.Errorf("after %v, the warnings are %q, want one about the full queue", idle, s.Warnings)
+			}
+		})
+	}
 }
 
 func TestRetentionIsKnownWithoutNATS(t *testing.T) {
