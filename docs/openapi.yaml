@@ -1510,7 +1510,7 @@ components:
     FileSchedule: {description: "the configuration file has a schedule of this name", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {allOf: [{$ref: "#/components/schemas/ErrorBody"}], properties: {error: {properties: {code: {enum: [schedule_in_config]}}}}}}}}
     NoAppSchedules: {description: "on the app socket: the queue has no limits.max_schedules_per_key, or the peer may not publish", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {allOf: [{$ref: "#/components/schemas/ErrorBody"}], properties: {error: {properties: {code: {enum: [forbidden]}}}}}}}}
     NoAppCancel: {description: "the queue's app_cancel does not allow this, or the peer may not publish", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {allOf: [{$ref: "#/components/schemas/ErrorBody"}], properties: {error: {properties: {code: {enum: [forbidden]}}}}}}}}
-    Replaced: {description: "a newer version of the id has replaced the dead letter, which stays", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {allOf: [{$ref: "#/components/schemas/ErrorBody"}], properties: {error: {properties: {code: {enum: [replaced]}}}}}}}}
+    Replaced: {description: "a newer version of the id has replaced the dead letter, or its steps were deleted. It stays", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {allOf: [{$ref: "#/components/schemas/ErrorBody"}], properties: {error: {properties: {code: {enum: [replaced, steps_deleted]}}}}}}}}
     UnknownDead: {description: "there is no such queue or dead letter", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {allOf: [{$ref: "#/components/schemas/ErrorBody"}], properties: {error: {properties: {code: {enum: [unknown_queue, not_found]}}}}}}}}
     NoDashboard: {description: "the agent has no dashboard", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {allOf: [{$ref: "#/components/schemas/ErrorBody"}], properties: {error: {properties: {code: {enum: [not_found]}}}}}}}}
     UnknownSession: {description: "it has ended: open a new one", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {allOf: [{$ref: "#/components/schemas/ErrorBody"}], properties: {error: {properties: {code: {enum: [unknown_session]}}}}}}}}
@@ -1541,7 +1541,7 @@ components:
     Base64: {type: string, contentEncoding: base64}
     Code:
       description: names an error for programs
-      enum: [bad_request, priority_out_of_range, invalid_key, invalid_weight, invalid_header, forbidden, unknown_queue, unknown_capsule, unknown, unknown_handle, unknown_job, replaced,
+      enum: [bad_request, priority_out_of_range, invalid_key, invalid_weight, invalid_header, forbidden, unknown_queue, unknown_capsule, unknown, unknown_handle, unknown_job, replaced, steps_deleted,
         not_found, method_not_allowed, unknown_session, needs_fair_share, payload_too_large, queue_full, internal, broker_unavailable,
         unknown_schedule, schedule_in_config, needs_steps, wait_timed_out, job_delayed, ambiguous_id, not_rerunnable,
         overloaded, outcome_unknown, already_settled, cancelled, expired, lease_lost, unavailable]

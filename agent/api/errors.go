@@ -30,6 +30,7 @@ const (
 	CodeBroker           Code = "broker_unavailable"
 	CodeOutcomeUnknown   Code = "outcome_unknown"
 	CodeReplaced         Code = "replaced"       // a newer job with the same id has replaced the dead letter
+	CodeStepsDeleted     Code = "steps_deleted"  // the dead letter's steps were deleted to make room, so only a restart can retry it
 	CodeWaitTimedOut     Code = "wait_timed_out" // a signal came too late
 	CodeJobDelayed       Code = "job_delayed"    // the job has not entered its queue yet
 	CodeAmbiguousID      Code = "ambiguous_id"   // several unfinished jobs have the id
@@ -44,7 +45,7 @@ const (
 // statuses maps error codes to HTTP status codes. Any other error code maps to 500.
 var statuses = map[Code]int{
 	CodeUnknownQueue: 404, CodeUnknownCapsule: 404, CodeUnknownToken: 404, CodeUnknownHandle: 404, CodeUnknownJob: 404, CodeNotFound: 404,
-	CodeUnknownSession: 409, CodeNeedsFairShare: 409, CodeNeedsSteps: 409, CodeReplaced: 409,
+	CodeUnknownSession: 409, CodeNeedsFairShare: 409, CodeNeedsSteps: 409, CodeReplaced: 409, CodeStepsDeleted: 409,
 	CodePriority: 400, CodeInvalidKey: 400, CodeInvalidWeight: 400, CodeInvalidHeader: 400, CodeBadRequest: 400,
 	CodePayloadTooLarge: 413, CodeQueueFull: 429, CodeBroker: 503, CodeOverloaded: 503, CodeOutcomeUnknown: 504,
 	CodeUnknownSchedule: 404, CodeFileSchedule: 409, CodeWaitTimedOut: 409, CodeJobDelayed: 409, CodeAmbiguousID: 409, CodeNotRerunnable: 409,

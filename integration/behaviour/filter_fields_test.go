@@ -17,8 +17,7 @@ func TestEveryFieldOfAFilterArrives(t *testing.T) {
 		a := startJobsQueue(t, "history: 1h").At(1)
 		a.Publish("jobs", "payload", api.HeaderKey, "acme", api.HeaderID, "17", api.HeaderKind, "mail")
 		a.SettleOne(a.App("main").Hold(1)[0], api.Settlement{Result: api.Reject, Reason: "no such customer"})
-		c := harness.ClientOf(a.Admin)
-		defer c.Close()
+		c := a.AdminClient()
 		selected := func(f api.Filter) (jobs, letters int) {
 			list, err := c.Jobs(t.Context(), "jobs", api.JobQuery{Filter: f})
 			if err != nil {

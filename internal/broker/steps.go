@@ -27,8 +27,8 @@ func (c *Client) StepOwner(ctx context.Context, def *config.Queue, m *Message) (
 }
 
 // KeepSteps prepares the dead letter d so that its retry continues its steps, if it has any. Errors wrap those of
-// package wire, or are [stepstore.ErrFull]. The error is [deadletters.ErrNotFound] if the dead letter has gone since it
-// was read, because its steps may have gone with it.
+// package wire, or are [stepstore.ErrFull] or [stepstore.ErrDropped]. The error is [deadletters.ErrNotFound] if the dead
+// letter has gone since it was read, because its steps may have gone with it.
 func (c *Client) KeepSteps(ctx context.Context, d *deadletters.Letter) error {
 	owner := stepstore.OwnerOf(d.Key, d.Seq, d.EnqueuedAt, d.StepsOf)
 	has, err := c.Steps(d.Queue).HoldForRetry(ctx, owner, d.Seq)

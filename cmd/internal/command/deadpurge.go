@@ -19,7 +19,10 @@ func (a *app) deadPurgeCommand() *cobra.Command {
 		Short: "Delete some or all dead letters of a queue",
 		Long: `Delete dead letters, selected either by sequence number (SEQ) or by filters. A dead letter must
 match all of the filters that you give. If you give no SEQ and no filter, all dead letters of the
-queue are deleted.`,
+queue are deleted.
+
+Failed jobs that wait for room among the dead letters are deleted too, unless you select by SEQ,
+--id or --until. If the command shows a count first, it deletes only what it has counted.`,
 		Example: `  fairlead dead purge orders
   fairlead dead purge orders --key acme
   fairlead dead purge orders --until 7d --error "no such customer"
@@ -101,7 +104,11 @@ func (p *deadPurge) run(ctx context.Context) (uint64, error) {
 	if p.hasFilter() {
 		return p.runInPages(ctx)
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, requestTimeout, errAgentTimeout)
+	timeout := requestTimeout
+	if len(p.seqs) == 0 { // many failed jobs may follow the dead letters
+		timeout = indexTimeout
+	}
+	ctx, cancel := context.WithTimeoutCause(ctx, timeout, errAgentTimeout)
 	defer cancel()
 	switch {
 	case p.filter.Key != nil:

@@ -26,7 +26,7 @@ default is the queue's dead_letters.retry_priority setting. If that setting is a
 their original level.
 
 A new job keeps the steps that the failed job has stored, and does not run them again. Use --restart
-to run all steps again.
+to run all steps again. If the steps were deleted to make room, only --restart retries the job.
 
 A dead letter is deleted only after its new job is stored. If you retry the same dead letter twice,
 only one job is created.

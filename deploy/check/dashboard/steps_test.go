@@ -139,3 +139,24 @@ func TestAPausedJobHasOneNameAndKeepsItsStepsWhenItIsDone(t *testing.T) {
 	}
 	b.legible("step-log")
 }
+
+func TestARetrySkipsLettersWithoutTheirStepsAndOffersARestart(t *testing.T) {
+	const jobs = 20
+	a := startAgentWith(t, "reports-1", fmt.Sprintf("{embedded: {sync_interval: 2m, store_dir: %q}}", t.TempDir()),
+		"queues: [{name: reports, steps: true, dead_letters: {overflow: ring}, storage: {step_bytes: 2MiB}}]\ncapsules: [{name: reports, queues: [reports]}]\n")
+	a.publish("reports", "acme", 0, jobs)
+	for range jobs { // the last ones fit only once the ring has deleted the steps of the first
+		running := a.takeReport()
+		a.putStep(running, "pay", `"`+strings.Repeat("x", 150_000)+`"`)
+		a.post(running+"/reject", nil)
+	}
+	b := open(t, a, "light")
+	b.visit(a.link())
+	b.show(a, "/queues/reports/dead")
+	b.click("#groups button", "Retry…")
+	b.press(fmt.Sprintf("Retry %d dead letters", jobs))
+	b.reads("dialog", "Skipped, because their steps were deleted")
+	b.press(b.text(`[...document.querySelectorAll('dialog button')].find((n) => n.textContent.startsWith('Restart')).textContent`))
+	b.until("that all jobs are back", fmt.Sprintf(`fetch('/jobs?queue=reports&state=waiting').then((r) => r.json()).then((page) => page.jobs.length === %d)`, jobs))
+	b.clean(a)
+}

@@ -56,8 +56,7 @@ func (x *exchange) parseDeadSeq() (uint64, error) {
 	return seq, nil
 }
 
-// handlePurgeDead deletes the dead letters that match the request's filters. If the request selects a whole queue or a
-// whole tenant, they are deleted in one operation, without being listed.
+// handlePurgeDead deletes the dead letters that match the request's filters.
 func (x *exchange) handlePurgeDead() (any, error) {
 	q, err := x.query.deadQuery(0)
 	if err == nil {
@@ -69,13 +68,8 @@ func (x *exchange) handlePurgeDead() (any, error) {
 	// A listing treats an empty reason as no filter, but that must not widen a purge.
 	case x.query.Has("reason") && q.Reason == "":
 		return nil, badRequest("%v", selection.UnknownReason(""))
-	case q == api.DeadQuery{}:
-		return x.Admin.PurgeDead(x.r.Context(), x.queue.Name)
-	case q == api.DeadQuery{Key: q.Key}:
-		return x.Admin.PurgeDeadOf(x.r.Context(), x.queue.Name, *q.Key)
-	default:
-		return x.Admin.PurgeDeadMatching(x.r.Context(), x.queue.Name, q)
 	}
+	return x.Admin.PurgeDead(x.r.Context(), x.queue.Name, q)
 }
 
 // handleRetryDead puts the selected dead letters back into their queue. If every retry fails for the same reason, the
@@ -112,8 +106,8 @@ func (x *exchange) handleRetryDead() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	// Jobs that were replaced do not end a bulk retry.
-	if e := commonError(v); e != nil && (e.Code != api.CodeReplaced || !r.All && v.Next == 0) {
+	// Letters that are skipped for a reason of their own do not end a bulk retry.
+	if e := commonError(v); e != nil && (!isSkipped(e) || !r.All && v.Next == 0) {
 		x.writeJSON(e.Code.HTTPStatus(), struct {
 			Error *api.Error `json:"error"`
 			*api.DeadRetried
@@ -121,6 +115,10 @@ func (x *exchange) handleRetryDead() (any, error) {
 		return nil, nil
 	}
 	return v, nil
+}
+
+func isSkipped(e *api.Error) bool {
+	return e.Code == api.CodeReplaced || e.Code == api.CodeStepsDeleted
 }
 
 // commonError returns the first failure of a retry request if no dead letter was retried and all failures have the same

@@ -20,10 +20,10 @@ func TestDeadLetterCalls(t *testing.T) {
 		{"POST", "/v1/queues/orders/dead/retry", `{"all":true,"priority":2}`, `["retry","orders",{"all":true},2]`},
 		{"POST", "/v1/queues/orders/dead/retry", `{"all":true,"priority":"high"}`, `["retry","orders",{"all":true},0]`},
 		{"POST", "/v1/queues/orders/dead/retry", `{"all":true,"priority":null,"max":5,"from":9}`, `["retry","orders",{"all":true,"max":5,"from":9},null]`},
-		{"POST", "/v1/queues/orders/dead/retry", `{"all":true,"key":"","reason":"rejected"}`, `["retry","orders",{"all":true,"key":"","reason":"rejected"},null]`},
+		{"POST", "/v1/queues/orders/dead/retry", `{"all":true,"key":"","reason":"rejected"}`, `["retry","orders",{"key":"","reason":"rejected","all":true},null]`},
 		{"POST", "/v1/queues/orders/dead/purge", "", `["purge","orders"]`},
 		{"POST", "/v1/queues/orders/dead/purge?key=", "", `["purge","orders",""]`},
-		{"POST", "/v1/queues/orders/dead/retry", `{"all":true,"kind":" mail "}`, `["retry","orders",{"all":true,"kind":"mail"},null]`},
+		{"POST", "/v1/queues/orders/dead/retry", `{"all":true,"kind":" mail "}`, `["retry","orders",{"kind":"mail","all":true},null]`},
 	} {
 		r.reads = nil
 		a := r.call(c.method, c.path, c.body)

@@ -271,14 +271,13 @@ func (f *fakeAgent) DashboardLink() (*api.DashboardLink, error) {
 	return &api.DashboardLink{URL: "http://127.0.0.1:9465/enter/x"}, nil
 }
 
-func (f *fakeAgent) PurgeDead(_ context.Context, queue string) (*api.DeadPurged, error) {
+func (f *fakeAgent) PurgeDead(_ context.Context, queue string, q api.DeadQuery) (*api.DeadPurged, error) {
+	if q.Key != nil {
+		f.note("purge", queue, *q.Key)
+		return &api.DeadPurged{}, nil
+	}
 	f.note("purge", queue)
 	return &api.DeadPurged{Purged: 3}, nil
-}
-
-func (f *fakeAgent) PurgeDeadOf(_ context.Context, queue, key string) (*api.DeadPurged, error) {
-	f.note("purge", queue, key)
-	return &api.DeadPurged{}, nil
 }
 
 func (f *fakeAgent) Status() *api.AgentStatus {

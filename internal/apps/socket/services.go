@@ -118,18 +118,14 @@ type Administration interface {
 	RetryDead(ctx context.Context, queue string, r api.DeadRetry, level *int) (*api.DeadRetried, error)
 	// DropDead deletes one dead letter.
 	DropDead(ctx context.Context, queue string, seq uint64) error
-	// PurgeDead deletes all dead letters of a queue.
-	PurgeDead(ctx context.Context, queue string) (*api.DeadPurged, error)
-	// PurgeDeadOf deletes all dead letters of one tenant.
-	PurgeDeadOf(ctx context.Context, queue, key string) (*api.DeadPurged, error)
+	// PurgeDead deletes the dead letters that a query selects. The zero query selects all.
+	PurgeDead(ctx context.Context, queue string, q api.DeadQuery) (*api.DeadPurged, error)
 	// Delayed lists at most the given number of a queue's delayed jobs, the earliest due first.
 	Delayed(ctx context.Context, queue string, most int) (*api.DelayedList, error)
 	// CancelDelayed removes a delayed job that has not entered its queue yet.
 	CancelDelayed(ctx context.Context, queue, handle string) error
 	// DeadSummary groups the dead letters that q selects. q.Max must be set.
 	DeadSummary(ctx context.Context, queue string, q api.DeadQuery) (*api.DeadSummary, error)
-	// PurgeDeadMatching deletes the dead letters that a query selects.
-	PurgeDeadMatching(ctx context.Context, queue string, q api.DeadQuery) (*api.DeadPurged, error)
 	PauseKind(ctx context.Context, queue, kind string) (*api.Paused, error)
 	ResumeKind(ctx context.Context, queue, kind string) (*api.Paused, error)
 	// Tenant returns the details of one tenant of a queue.

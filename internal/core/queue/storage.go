@@ -48,6 +48,10 @@ var sharedStores = [...]struct {
 	{api.StoreJournal, "the states of jobs", "Raise storage.journal_bytes, or run fairlead purge %[1]s --key %[2]s. If its failed jobs wait for room, run fairlead dead purge %[1]s --key %[2]s", true},
 }
 
+// failedJobsAdvice replaces the advice about the store of jobs when workers would not help.
+const failedJobsAdvice = "Most of them have failed, and wait for room among the dead letters. " +
+	"Run fairlead dead retry %[1]s --all --key %[2]s or fairlead dead purge %[1]s --key %[2]s, or raise storage.dead_letter_bytes"
+
 // These constants index sharedStores.
 const (
 	retryingStore = 4
@@ -171,6 +175,11 @@ func (q *Queue) measurePressures(key string, t *tenant) {
 
 func countFailed(c *jobs.Counts) int { return c.Count(jobs.GivenUp) }
 
+// hasMostlyFailedJobs reports whether the tenant's failed jobs outnumber those that workers could still run.
+func (t *tenant) hasMostlyFailedJobs() bool {
+	return t.sum(countFailed) > t.waiting()+t.sum(countRetrying)
+}
+
 // noteNewStart applies the shares after a new job has started, and reports whether its tenant may now be held back.
 func (q *Queue) noteNewStart(s *share) bool {
 	if !q.def.FairShare.Storage {
@@ -225,8 +234,12 @@ func (q *Queue) explainShare(key string, store int, pressure storage.Pressure) s
 	case s.name == api.StoreJobs && q.def.Limits.Overflow == config.OverflowRing:
 		effect = "its new jobs evict its older ones"
 	}
+	advice := s.advice
+	if t := q.tenants[key]; s.name == api.StoreJobs && t != nil && t.hasMostlyFailedJobs() {
+		advice = failedJobsAdvice
+	}
 	quoted := "'" + strings.ReplaceAll(key, "'", `'\''`) + "'" // an operator may paste the command into a shell
-	return fmt.Sprintf("holds its share of the storage for %s, so %s. ", s.what, effect) + fmt.Sprintf(s.advice, q.def.Name, quoted)
+	return fmt.Sprintf("holds its share of the storage for %s, so %s. ", s.what, effect) + fmt.Sprintf(advice, q.def.Name, quoted)
 }
 
 // AtShare lists the first tenants, by key, that are at their share of each store.

@@ -38,7 +38,9 @@
 // miss a job that moves.
 //
 // If the dead letters are a ring, a sweep also deletes their steps if those crowd the stream. It first drops the letters
-// that are old enough. A younger letter, or a failed job that waits to become one, stays and gets a note.
+// that are old enough. A younger letter, or a failed job that waits to become one, stays and gets a note. A retry
+// refuses a letter with a note. The sweep stores the note before it looks for a hold, and the retry looks for a note after
+// it has stored its hold, so one sees the other.
 //
 // # Guarantees
 //
@@ -51,5 +53,6 @@
 //
 //   - After a crash, NATS can bring back the steps of a job whose deletion emptied one of its files. No other job can
 //     read them, and the next sweep deletes them again.
+//   - If the stream has no room for a note, the note follows the deletion. A retry in between runs the steps again.
 //   - Two deliveries of one job that run at the same time can together exceed the job's limits.
 package stepstore

@@ -31,13 +31,17 @@ func (s *Store) parseNote(subject string) (o Owner, ok bool) {
 	return Owner{Key: key, Seq: seq}, ok && isKey && err == nil
 }
 
-// writeNote does without the note if the stream is full again.
-func (s *Store) writeNote(ctx context.Context, key string, seq uint64) error {
-	_, err := s.create(ctx, &nats.Msg{Subject: s.noteSubject(key, strconv.FormatUint(seq, 10)), Header: wire.ExpectLast(0)})
-	if errors.Is(err, wire.ErrQueueFull) {
-		return nil
+// writeNotes stores a note for each of the given jobs. It returns those for which the stream had no room.
+func (s *Store) writeNotes(ctx context.Context, jobs []Owner) (unwritten []Owner, _ error) {
+	for _, o := range jobs {
+		_, err := s.create(ctx, &nats.Msg{Subject: s.noteSubject(o.Key, strconv.FormatUint(o.Seq, 10)), Header: wire.ExpectLast(0)})
+		if errors.Is(err, wire.ErrQueueFull) {
+			unwritten = append(unwritten, o)
+		} else if err != nil {
+			return nil, err
+		}
 	}
-	return err
+	return unwritten, nil
 }
 
 func (s *Store) deleteNote(ctx context.Context, o Owner, results *tally) error {

@@ -18,16 +18,28 @@ const (
 	holdLife = time.Minute
 )
 
-// HoldForRetry is like [Store.PrepareHeir], but also holds the steps for the retry of the dead letter of job seq. The answer
-// counts only if the caller still finds the dead letter afterwards.
+// ErrDropped means that a ring has deleted the steps of a failed job, so its retry would run them again.
+var ErrDropped = errors.New("the job's steps were deleted to make room")
+
+// HoldForRetry is like [Store.PrepareHeir], but also holds the steps for the retry of the dead letter of job seq. It can
+// return [ErrDropped]. The answer counts only if the caller still finds the dead letter afterwards.
 func (s *Store) HoldForRetry(ctx context.Context, o Owner, seq uint64) (hasSteps bool, err error) {
-	if hasSteps, err = s.PrepareHeir(ctx, o); !hasSteps || err != nil {
-		return hasSteps, err
+	if hasSteps, err = s.PrepareHeir(ctx, o); hasSteps && err == nil {
+		err = s.hold(ctx, o, seq)
 	}
-	if err = s.hold(ctx, o, seq); errors.Is(err, wire.ErrQueueFull) {
+	if errors.Is(err, wire.ErrQueueFull) {
 		err = ErrFull
 	}
-	return true, err
+	if err != nil {
+		return hasSteps, err
+	}
+	dropped, err := s.WereDropped(ctx, o.Key, seq) // after the hold: see the package comment
+	if dropped {
+		err = ErrDropped
+	} else if errors.Is(err, wire.ErrStreamMissing) {
+		err = nil
+	}
+	return hasSteps, err
 }
 
 // PrepareHeir reports whether the owner has steps that a retry can pass on. A missing stream counts as empty. If the

@@ -23,6 +23,8 @@ type deadRing struct {
 
 	mu   sync.Mutex
 	dead []Owner // the owners whose steps only a dead letter keeps
+	// unnoted lists the failed jobs whose steps are deleted, but whose notes have found no room.
+	unnoted []Owner
 }
 
 func newDeadRing(h Holders) *deadRing {
@@ -90,30 +92,45 @@ func (s *Store) dropSurplus(ctx context.Context, r *deadRing, ended claims, g *g
 		}
 		drops.Go(func() error { return s.dropOwner(ctx, r, r.dead[i], ended[r.dead[i]], g, results) })
 	}
-	return drops.Wait()
+	err = drops.Wait()
+	_, lastTry := s.writeNotes(ctx, r.unnoted)
+	return cmp.Or(err, lastTry)
 }
 
 // dropOwner deletes the steps that the given jobs have kept.
 func (s *Store) dropOwner(ctx context.Context, r *deadRing, o Owner, seqs []uint64, g *grace, results *tally) error {
-	var staying []uint64
+	var staying []Owner
 	for _, seq := range seqs {
 		stays, err := r.drop(ctx, o.Key, seq)
 		if err != nil {
 			return err
 		}
 		if stays || r.isWaiting(seq) {
-			staying = append(staying, seq)
+			staying = append(staying, Owner{Key: o.Key, Seq: seq})
 		}
 	}
+	unwritten, err := s.writeNotes(ctx, staying) // before the search for a hold: see the package comment
+	if err != nil {
+		return err
+	}
 	var own tally
-	err := s.deleteUnlessRetried(ctx, o, seqs, g, &own)
+	err = s.deleteUnlessRetried(ctx, o, seqs, g, &own)
 	results.deleted.Add(own.deleted.Load())
 	if own.held.Load() {
 		results.held.Store(true)
 	}
-	// The notes come last, because the stream may have been full.
-	for i := 0; err == nil && own.deleted.Load() > 0 && i < len(staying); i++ {
-		err = s.writeNote(ctx, o.Key, staying[i])
+	if err != nil { // the steps may be gone, so the notes stay
+		return err
 	}
+	if own.deleted.Load() == 0 {
+		for _, job := range staying {
+			err = cmp.Or(err, s.deleteNote(ctx, job, new(tally)))
+		}
+		return err
+	}
+	unwritten, err = s.writeNotes(ctx, unwritten)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.unnoted = append(r.unnoted, unwritten...)
 	return err
 }

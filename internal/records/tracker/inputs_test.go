@@ -5,6 +5,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/internal/core/history"
 	"github.com/fairlead/fairlead/internal/core/queue"
 	"github.com/fairlead/fairlead/internal/nats/wire"
@@ -17,7 +18,7 @@ func TestInputsStayWithinTheirMemory(t *testing.T) {
 	reads := inputReads{limit: limit}
 	for seq := uint64(1); seq <= fit+1; seq++ {
 		running.hold(&queue.Message{Seq: seq, Content: &nats.Msg{Data: data}}, limit)
-		e := history.Entry{NeedsInput: true}
+		e := history.Entry{State: api.JobDone, NeedsInput: true}
 		reads.fill(&e, &wire.Stored{Data: data})
 		if held, omitted := running.of(seq, limit) != nil, e.Input.Omitted; held != (seq <= fit) || (omitted == history.NoMemory) != (seq > fit) {
 			t.Errorf("job %d: held is %v, and the reason after a read is %q", seq, held, omitted)

@@ -68,7 +68,7 @@ func (svc *Service) DeadLetter(ctx context.Context, queue string, seq uint64) (*
 func (svc *Service) stepsNote(ctx context.Context, queue, key string, seq uint64) string {
 	if def, _ := svc.node.Definition(queue); def.Steps != nil {
 		if dropped, _ := svc.node.Client.Steps(queue).WereDropped(ctx, key, seq); dropped {
-			return "its steps were deleted to make room for those of running jobs (storage.step_bytes), so a retry starts from the beginning"
+			return "its steps were deleted to make room for those of running jobs (storage.step_bytes), so it can only be restarted from the beginning"
 		}
 	}
 	return ""
@@ -113,35 +113,20 @@ func (svc *Service) DropDead(ctx context.Context, queue string, seq uint64) erro
 	return nil
 }
 
-// PurgeDead deletes all dead letters of a queue.
-func (svc *Service) PurgeDead(ctx context.Context, queue string) (*api.DeadPurged, error) {
-	svc.node.AwaitBackups(ctx)
-	n, err := svc.node.Client.Dead.Purge(ctx, queue)
-	if err != nil {
-		return nil, apierror.Broker(err)
-	}
-	svc.node.Log.Info("the dead letters of a queue were purged", "queue", queue, "messages", n)
-	return &api.DeadPurged{Purged: n}, nil
-}
-
-// PurgeDeadOf deletes all dead letters of one tenant.
-func (svc *Service) PurgeDeadOf(ctx context.Context, queue, key string) (*api.DeadPurged, error) {
-	svc.node.AwaitBackups(ctx)
-	n, err := svc.node.Client.Dead.PurgeOf(ctx, queue, key)
-	if err != nil {
-		return nil, apierror.Broker(err)
-	}
-	svc.node.Log.Info("the dead letters of a tenant were purged", "queue", queue, "key", key, "messages", n)
-	return &api.DeadPurged{Purged: n}, nil
-}
-
-// PurgeDeadMatching deletes the dead letters that match q. If it fails partway, the error says how many were deleted.
-func (svc *Service) PurgeDeadMatching(ctx context.Context, queue string, q api.DeadQuery) (*api.DeadPurged, error) {
+// PurgeDead deletes the dead letters that match q. If it fails partway, the error says how many were deleted.
+func (svc *Service) PurgeDead(ctx context.Context, queue string, q api.DeadQuery) (*api.DeadPurged, error) {
 	result, err := svc.deadLetters(queue).Purge(ctx, q)
-	if result.Purged == 0 {
-		return result, err
+	if result.Purged == 0 && err != nil {
+		return nil, err
 	}
-	svc.node.Log.Info("dead letters that match a filter were purged", "queue", queue, "messages", result.Purged)
+	switch q {
+	case api.DeadQuery{}:
+		svc.node.Log.Info("the dead letters of a queue were purged", "queue", queue, "messages", result.Purged)
+	case api.DeadQuery{Key: q.Key}:
+		svc.node.Log.Info("the dead letters of a tenant were purged", "queue", queue, "key", *q.Key, "messages", result.Purged)
+	default:
+		svc.node.Log.Info("dead letters that match a filter were purged", "queue", queue, "messages", result.Purged)
+	}
 	if failure, ok := errors.AsType[*api.Error](err); ok {
 		partial := *failure
 		partial.Message += fmt.Sprintf("; %d dead letters were deleted before that", result.Purged)

@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	// backlogPatience is how long a retry waits for the next failed job to become a dead letter. The leader's agent can take
+	// backlogPatience is how long a retry or a purge waits for the next failed job to become a dead letter. The leader's agent can take
 	// a second to see that there is room.
 	backlogPatience = 3 * time.Second
 	// roomPatience is how long the retry of a backlog waits for running jobs to make room for one dead letter.
@@ -36,36 +36,51 @@ func (b *backlog) isCallOver() bool { return !b.endsAt.IsZero() && time.Now().Af
 func (r *retry) findBacklog(ctx context.Context, request api.DeadRetry) {
 	r.backlog.failedUntil = request.FailedUntil
 	if request.All && request.Until == 0 && request.FailedUntil.IsZero() && request.DiedUntil.IsZero() {
-		if a := r.AskAboutFailed(ctx, leader.FailedQuery{Key: request.Key}); a != nil && a.Waiting {
-			r.backlog.failedUntil = a.Now.UTC()
-		}
+		r.backlog.failedUntil = r.backlogEnd(ctx, request.Key)
 	}
 	if !r.backlog.failedUntil.IsZero() && request.Max > 0 {
 		r.backlog.endsAt = time.Now().Add(maxCallTime)
 	}
 }
 
-// retryBacklog retries the jobs of the backlog as they become dead letters. It is complete once none is left, or none finds
-// room, because the dead letters that the filter does not select take it.
+// backlogEnd returns the leader's time if failed jobs of the tenant wait for room, and otherwise the zero time. A nil key
+// means all tenants.
+func (s *Service) backlogEnd(ctx context.Context, key *string) time.Time {
+	if a := s.AskAboutFailed(ctx, leader.FailedQuery{Key: key}); a != nil && a.Waiting {
+		return a.Now.UTC()
+	}
+	return time.Time{}
+}
+
+// retryBacklog retries the jobs of the backlog as they become dead letters.
 func (r *retry) retryBacklog(ctx context.Context, filter deadletters.Filter) (complete bool, err error) {
 	filter.FailedUntil = r.backlog.failedUntil
+	return r.followBacklog(ctx, filter, &r.left, func(last uint64) (bool, error) { return r.retryUpTo(ctx, filter, last) })
+}
+
+// followBacklog calls takeUpTo with the position of the newest dead letter, again and again, while the jobs that had failed
+// by filter.FailedUntil become dead letters. takeUpTo lowers left for each letter, and reports whether it has got that far.
+//
+// The backlog is complete once no job is left, or none finds room, because the dead letters that the filter does not
+// select take it.
+func (s *Service) followBacklog(ctx context.Context, filter deadletters.Filter, left *int, takeUpTo func(last uint64) (bool, error)) (complete bool, err error) {
 	for progressAt := time.Now(); ; {
 		// In this order, a job that no longer waits is among the dead letters.
-		answer := r.AskAboutFailed(ctx, leader.FailedQuery{Key: filter.Key, Until: filter.FailedUntil})
-		last, err := r.Broker.Dead.Last(ctx, r.Queue.Name)
+		answer := s.AskAboutFailed(ctx, leader.FailedQuery{Key: filter.Key, Until: filter.FailedUntil})
+		last, err := s.Broker.Dead.Last(ctx, s.Queue.Name)
 		if err != nil {
 			return false, err
 		}
-		left := r.left
-		if complete, err = r.retryUpTo(ctx, filter, last); !complete {
+		before := *left
+		if complete, err = takeUpTo(last); !complete {
 			return false, err
 		}
-		if r.left < left {
+		if *left < before {
 			progressAt = time.Now()
 		}
 		switch stalled := time.Since(progressAt) >= backlogPatience; {
 		case stalled && answer == nil:
-			return false, wire.Explain(wire.ErrUnavailable, "the queue's leader does not say whether more failed jobs wait: run the retry again")
+			return false, wire.Explain(wire.ErrUnavailable, "the queue's leader does not say whether more failed jobs wait: run the command again")
 		case stalled, answer != nil && !answer.Waiting:
 			return true, nil
 		case !pause(ctx):

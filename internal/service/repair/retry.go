@@ -214,6 +214,9 @@ func (r *retry) retryLetter(ctx context.Context, d *deadletters.Letter) error {
 	} else if err := r.KeepSteps(ctx, d); errors.Is(err, stepstore.ErrFull) {
 		return &api.Error{Code: api.CodeQueueFull, Reason: stepstore.LimitBytes, Message: fmt.Sprintf(
 			"the stream for the steps of queue %s is full: raise storage.step_bytes, or retry with --restart to drop the job's steps", r.Queue.Name)}
+	} else if errors.Is(err, stepstore.ErrDropped) {
+		return &api.Error{Code: api.CodeStepsDeleted, Message: fmt.Sprintf(
+			"the job's steps were deleted to make room (storage.step_bytes), so a retry would run them again. If that is safe, run fairlead dead retry %s %d --restart", r.Queue.Name, d.Seq)}
 	} else if err != nil {
 		return r.letterError(d.Seq, err)
 	}

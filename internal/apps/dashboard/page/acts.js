@@ -14,6 +14,15 @@ const LONGEST_REASON = 256; // bytes; see api.MaxPauseReason
 /** The error of a request that may have been carried out. */
 export class NoAnswer extends Error {}
 
+/** The error of a request that the agent has refused. */
+export class Refusal extends Error {
+  /** @param {string} reply the body of the answer */
+  constructor(reply) {
+    super(refusal(reply));
+    this.reply = reply;
+  }
+}
+
 /** Returns what the agent answers, and throws what it says when it refuses. @type {(method: string, path: string, body?: object) => Promise<any>} */
 export const call = async (method, path, body) => {
   const lost = () => {
@@ -23,7 +32,7 @@ export const call = async (method, path, body) => {
   const reply = await answer.text().catch(lost);
   if (answer.ok) return reply && JSON.parse(reply);
   if (answer.status >= 500 && refusal(reply) === reply.trim()) lost(); // the agent fails in JSON, so this is a proxy's page
-  throw new Error(refusal(reply));
+  throw new Refusal(reply);
 };
 
 /** Puts a name into a path. Browsers take one or two dots for a folder, and would ask for something else. @type {(name: string, what: string) => string} */
@@ -34,9 +43,9 @@ const segment = (name, what) => {
 /** @type {(queue: string, key: string) => string} */
 const keyPath = (queue, key) => `${queue}/keys/${segment(key, 'tenant')}`;
 
-/** Puts a dead letter back, and returns the sequence of the new job. @type {(queue: string, seq?: number) => Promise<number | undefined>} */
-export const retryOne = async (queue, seq) => {
-  const done = await call('POST', `${queue}/dead/retry`, { seqs: [seq] });
+/** Puts a dead letter back, and returns the sequence of the new job. @type {(queue: string, seq?: number, restart?: boolean) => Promise<number | undefined>} */
+export const retryOne = async (queue, seq, restart = false) => {
+  const done = await call('POST', `${queue}/dead/retry`, { seqs: [seq], restart });
   if (done.failed.length) throw new Error(done.failed[0].error.message);
   return done.jobs?.[0]?.seq;
 };

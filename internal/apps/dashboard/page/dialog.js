@@ -61,6 +61,11 @@ export class Panel {
     this.#focus();
   }
 
+  /** Adds a choice that follows from the action that is running. @param {string} label @param {Choice[1]} act */
+  offer(label, act) {
+    this.#choices.append(button(label, () => this.run(act), ''));
+  }
+
   show() {
     latest = this;
     if (!this.working) unseen.delete(this);

@@ -41,7 +41,7 @@ function letterContent(title, queue, letter) {
     },
     payload: letter.data_base64 ? `(${plural(size, 'byte')} of binary data: fairlead dead show ${queue.name} ${seq} --data)` : textOf(letter.data ?? '', size),
     choices: [
-      ['Retry', () => retryOne(queue.name, seq).then(() => 'It is back in the queue.')],
+      [letter.steps_note ? 'Restart from the beginning' : 'Retry', () => retryOne(queue.name, seq, Boolean(letter.steps_note)).then(() => 'It is back in the queue.')],
       step(`Retry all of ${short(keyName(key), 40)}…`, (panel) => askToRetryAll(panel, queue.name, { key })),
       step(`Retry all with reason ${reason}…`, (panel) => askToRetryAll(panel, queue.name, { reason: letter.reason })),
       ['Drop…', async () => {

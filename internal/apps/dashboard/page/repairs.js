@@ -1,7 +1,7 @@
 // Retries and deletes many dead letters. Each dialog says how many it will act on, and waits for a second click.
 /** @import { Content, DeadGroup, DeadSummary } from './types.js' */
 /** @import { Panel } from './dialog.js' */
-import { call } from './acts.js';
+import { call, Refusal } from './acts.js';
 import { expire } from './data.js';
 import { messageOf, open } from './dialog.js';
 import { localTime } from './times.js';
@@ -13,6 +13,8 @@ const PURGE_PAGE = '1000';
 const RETRY_PAGE = 500;
 const MOST_GROUPS = '1000';
 const TENANTS_NAMED = 3;
+const LETTERS_NAMED = 10;
+const STEPS_DELETED = 'steps_deleted';
 const EFFECTS = { Retry: 'They go back into the queue as new jobs.', Delete: 'They are deleted permanently.' };
 
 /** @type {(verb: Verb, n: number, facts: Record<string, string>, act: (panel: Panel) => Promise<string>) => Content} */
@@ -21,19 +23,32 @@ function question(verb, n, facts, act) {
   return { title: `${label}?`, facts: { ...facts, effect: EFFECTS[verb] }, choices: [[label, (_, panel) => act(panel)]] };
 }
 
+/** @typedef {{ seq?: number, error: { code?: string, message: string } }} Failure */
+
 /** Puts back all dead letters that match, in pieces that each take a moment. @type {(panel: Panel, queue: string, filters: Record<string, string>) => Promise<string>} */
 async function retryAll(panel, queue, filters) {
   let retried = 0;
-  let why = '';
+  /** @type {Failure[]} */
+  const failed = [];
   for (let next = {}; next;) {
     const done = await call('POST', `${queue}/dead/retry`, { all: true, max: RETRY_PAGE, ...filters, ...next })
       .catch((error) => ({ retried: 0, failed: [{ error }] }));
     retried += done.retried;
-    for (const { error } of done.failed) why = error.message;
+    failed.push(...done.failed);
     next = done.next && { from: done.next, until: done.until, failed_until: done.failed_until };
     panel.say(`${count(retried)} put back so far…`);
   }
-  return outcome(`${plural(retried, 'job')} put back.`, why);
+  return retryOutcome(panel, queue, retried, failed);
+}
+
+/** Names the letters that have lost their steps, and offers to restart them. @type {(panel: Panel, queue: string, retried: number, failed: Failure[]) => string} */
+function retryOutcome(panel, queue, retried, failed) {
+  const seqs = failed.filter(({ error }) => error.code === STEPS_DELETED).map(({ seq }) => Number(seq));
+  const said = outcome(`${plural(retried, 'job')} put back.`, failed.findLast(({ error }) => error.code !== STEPS_DELETED)?.error.message);
+  if (!seqs.length) return said;
+  panel.offer(`Restart ${plural(seqs.length, 'job')} from the beginning`, () => retrySome(panel, queue, seqs, true));
+  const named = seqs.slice(0, LETTERS_NAMED).join(', ') + (seqs.length > LETTERS_NAMED ? ` and ${count(seqs.length - LETTERS_NAMED)} more` : '');
+  return `${said} Skipped, because their steps were deleted to make room and would run again: ${named}.`;
 }
 
 /** @type {(done: string, problem?: string) => string} */
@@ -110,10 +125,21 @@ export const askToRetryAll = (panel, queue, filter) => panel.load(async () => {
   return question('Retry', summary.matched, facts, () => retryAll(panel, queue, counted));
 }, 'Counting…');
 
-/** @type {(queue: string, seqs: number[]) => Promise<string>} */
-async function retrySome(queue, seqs) {
-  const { retried, failed } = await call('POST', `${queue}/dead/retry`, { seqs });
-  return outcome(`${plural(retried, 'job')} put back.`, failed[0]?.error.message);
+/** @type {(panel: Panel, queue: string, seqs: number[], restart?: boolean) => Promise<string>} */
+async function retrySome(panel, queue, seqs, restart = false) {
+  let retried = 0;
+  /** @type {Failure[]} */
+  const failed = [];
+  for (let from = 0; from < seqs.length; from += RETRY_PAGE) {
+    const done = await call('POST', `${queue}/dead/retry`, { seqs: seqs.slice(from, from + RETRY_PAGE), restart }).catch((error) => {
+      // If all letters fail alike, the agent refuses the request, and still lists them.
+      if (error instanceof Refusal && error.reply.includes(`"code":"${STEPS_DELETED}"`)) return JSON.parse(error.reply);
+      throw error;
+    });
+    retried += done.retried;
+    failed.push(...done.failed);
+  }
+  return retryOutcome(panel, queue, retried, failed);
 }
 
 /** One that cannot be deleted does not keep the others. @type {(queue: string, seqs: number[]) => Promise<string>} */
@@ -124,4 +150,4 @@ const deleteSome = (queue, seqs) => deleting(async (deleted) => {
 });
 
 /** @type {(verb: Verb, queue: string, seqs: number[]) => Panel} */
-export const repairSelection = (verb, queue, seqs) => open(question(verb, seqs.length, { queue }, () => (verb === 'Retry' ? retrySome : deleteSome)(queue, seqs)));
+export const repairSelection = (verb, queue, seqs) => open(question(verb, seqs.length, { queue }, (panel) => (verb === 'Retry' ? retrySome(panel, queue, seqs) : deleteSome(queue, seqs))));
