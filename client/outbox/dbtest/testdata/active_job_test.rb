@@ -267,13 +267,13 @@ class FallbackTest < OutboxCase
     assert_equal jobs.map(&:job_id), relayed.map(&:id)
   end
 
-  def test_an_unknown_outcome_at_an_older_agent_gives_no_row
-    Fairlead.configuration.socket = MockAgent.new(MockAgent.answer(200, "{}"), MockAgent.refusal(504, "outcome_unknown")).path
-
-    assert_equal "outcome_unknown", assert_raises(Fairlead::Error) { WaitingJob.perform_later }.code
+  def test_an_unknown_outcome_gives_a_row_without_a_question_to_the_agent
+    agent = MockAgent.new(MockAgent.refusal(504, "outcome_unknown"))
+    Fairlead.configuration.socket = agent.path
+    job = WaitingJob.perform_later
     Fairlead.configuration.socket = nil
 
-    assert_empty relayed
+    assert_equal [[job.job_id], ["POST"]], [relayed.map(&:id), agent.requests.map { |request| request[/\A\S+/] }]
   end
 
   def test_a_revoked_job_and_a_test_get_the_error

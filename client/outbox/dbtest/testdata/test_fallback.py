@@ -29,21 +29,20 @@ UNAVAILABLE = [
 
 
 @contextmanager
-def failing(*errors, old=False, answered=lambda: None):
-    """Fail the publishes with these errors, and repeat the last. An unknown outcome reaches the agent. ``old`` hides that it knows tokens."""
+def failing(*errors, answered=lambda: None):
+    """Fail the publishes with these errors, and repeat the last. An unknown outcome reaches the agent."""
     call, errors = Connection.call, list(errors)
 
     def fail(self, method, path, *args):
         if not path.endswith("/messages"):
-            answer = call(self, method, path, *args)
-            return answer.replace(b'"publish_tokens"', b'"other"') if old else answer
+            return call(self, method, path, *args)
         error = errors.pop(0) if len(errors) > 1 else errors[0]
         if error is UNKNOWN:
             call(self, method, path, *args)
             answered()
         raise error
 
-    with mock.patch.object(Connection, "call", fail), mock.patch("fairlead_client.django_outbox.fallback._asked", {}):
+    with mock.patch.object(Connection, "call", fail):
         yield
 
 
@@ -83,14 +82,6 @@ send()
             self.send(at)
         self.relayed()
         self.assertEqual(len(self.until(lambda: (found := self.stored()) and all(job.state == "waiting" for job in found) and found, "it is due")), 1)
-
-    def test_an_unknown_outcome_at_an_older_agent_gives_no_row(self):
-        with failing(UNKNOWN, ABSENT, old=True), mock.patch("fairlead_client.django_outbox.table.Table.insert") as insert:
-            self.assertRaises(FairleadError, self.send)
-        insert.assert_not_called()
-        with failing(ABSENT, old=True):
-            self.send()
-        self.assertEqual(len(self.relayed()), 2)
 
     def test_a_revoked_task_gets_the_error(self):
         revoked = Running("token")

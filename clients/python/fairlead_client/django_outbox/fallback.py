@@ -2,17 +2,15 @@
 
 from __future__ import annotations
 
-import json
 import logging
 import math
 import time
-from functools import partial
 from typing import TYPE_CHECKING, Callable
 from uuid import uuid4
 
-from ..connection import configured, shared
+from ..connection import configured
 from ..errors import FairleadError
-from ..outages import running, without_waiting
+from ..outages import running
 from ..rows import OutboxRow
 
 if TYPE_CHECKING:
@@ -23,10 +21,8 @@ log = logging.getLogger("fairlead_client")
 ONCE_HEADER = "x-fairlead-once"
 """Has the agent recognise a repeat by this header's value, and not by the job's id."""
 
-REFRESH = 30.0  # seconds for which an agent's status is remembered
 WARNING_PAUSE = 60.0  # seconds
 
-_asked: dict[str, tuple[float, bool]] = {}  # by socket: when the agent last said whether it honours tokens, and its answer
 _warned: dict[str, float] = {}  # by socket
 
 
@@ -37,17 +33,14 @@ class Send:
         self.headers = {ONCE_HEADER: uuid4().hex}
         self._table = table
         self._socket = socket
-        self._may_double = False  # an agent that ignores the token may have stored the task
 
     def publish_or_write(self, publish: Callable[[], object], row: Callable[[], OutboxRow]) -> None:
         """Publish the task, or else commit its row. Raise the agent's error if neither is possible."""
-        honours_tokens = _honours_tokens(self._socket)  # a dead agent cannot be asked afterwards
         try:
             publish()
         except FairleadError as error:
-            self._may_double |= error.code == "outcome_unknown" and not honours_tokens
             job = running.get()
-            if self._may_double or not is_temporary(error) or job is not None and job.over:  # a revoked task runs again, or must stop
+            if not is_temporary(error) or job is not None and job.over:  # a revoked task runs again, or must stop
                 raise
             try:
                 written = self._table.commit(row())
@@ -67,17 +60,3 @@ class Send:
 def is_temporary(error: FairleadError) -> bool:
     """Report whether a call may succeed once the agent has started, or has reached NATS."""
     return error.code in ("no_agent", "outcome_unknown") or error.status == 503
-
-
-def _honours_tokens(socket: str | None) -> bool:
-    """Report whether every agent that may relay a row honours tokens, as this agent has last said."""
-    path = configured(socket)
-    asked_at, honours = _asked.get(path, (-math.inf, False))
-    if time.monotonic() >= asked_at + REFRESH:
-        try:
-            status = json.loads(without_waiting(partial(shared(socket).call, "GET", "/v1/status")))
-        except FairleadError:
-            return honours
-        honours = status.get("publish_tokens") is True
-        _asked[path] = time.monotonic(), honours
-    return honours

@@ -96,9 +96,6 @@ module Fairlead
     # Whether the agent has the setting +outbox+, which makes it relay that table's rows.
     def relays? = pool.call("GET", "/v1/status").json.key?("outbox")
 
-    # Whether the agent, and every other one that serves its queues, recognises a repeated publish by its token.
-    def honours_tokens? = pool.call("GET", "/v1/status").json["publish_tokens"] == true
-
     # Raises Error unless the agent takes jobs for this queue. Unlike a read, an empty batch makes a dev agent create the queue.
     def check(queue)
       pool.call("POST", "#{Address.queue(queue)}/batch")
