@@ -38,6 +38,8 @@ var specialSuites = []suite{
 	{"active_job", "minitest activejob", true, "7.2"},
 	{"commit", "minitest activejob activerecord sqlite3", true, ""},
 	{"commit", "minitest activejob activerecord sqlite3", true, "7.2"},
+	{"refusals", "minitest activejob activerecord sqlite3", true, ""},
+	{"refusals", "minitest activejob activerecord sqlite3", true, "7.2"},
 	{"events", "minitest activejob", false, ""},
 	{"concurrency", "minitest activejob activerecord sqlite3", true, "7.2"},
 	{"concurrency+before", "minitest activejob activerecord sqlite3", true, ""},

@@ -5,6 +5,7 @@ require_relative "../fairlead"
 require_relative "active_job/adapter"
 require_relative "active_job/bulk"
 require_relative "active_job/concurrency_controls"
+require_relative "active_job/deferral"
 require_relative "active_job/early_tenant"
 require_relative "active_job/iteration"
 require_relative "active_job/move_back"
@@ -47,7 +48,10 @@ ActiveSupport.on_load(:active_job, run_once: true) do
   prepend Fairlead::ActiveJob::Verdicts
   prepend Fairlead::ActiveJob::Iteration
   prepend Fairlead::ActiveJob::Pauses
-  [Fairlead::ActiveJob::EarlyTenant, Fairlead::ActiveJob::NoDeferral].each(&:install) unless Fairlead::ActiveJob::AfterCommit::NEEDED
+  unless Fairlead::ActiveJob::AfterCommit::NEEDED
+    # Deferral comes first, so that none of the app's code runs between it and Active Job.
+    [Fairlead::ActiveJob::Deferral, Fairlead::ActiveJob::EarlyTenant, Fairlead::ActiveJob::NoDeferral].each(&:install)
+  end
 
   # Active Job has this setting since 7.2. Before that, the adapter honours it.
   class_attribute :enqueue_after_transaction_commit, instance_accessor: false, default: true if Fairlead::ActiveJob::AfterCommit::NEEDED

@@ -20,7 +20,7 @@ module ActiveJob
         entry = Fairlead::ActiveJob::Entry.new(job, timestamp)
         return Fairlead::ActiveJob::Outbox.write([entry]) if row?(job)
 
-        Fairlead::ActiveJob::AfterCommit.run(job) { routing.publish(entry) }
+        Fairlead::ActiveJob::AfterCommit.run([job]) { routing.publish(entry) }
       end
 
       # Stores the jobs of each queue as one batch, and returns how many were not discarded. If some fail, it tries all and then raises.
@@ -29,7 +29,7 @@ module ActiveJob
         rows, direct = entries.partition { |entry| row?(entry.job) }
         Fairlead::ActiveJob::Outbox.write(rows)
         direct.group_by { |entry| Fairlead::ActiveJob::AfterCommit.wanted?(entry.job) }.each_value do |group|
-          Fairlead::ActiveJob::AfterCommit.run(group.first.job) { routing.publish_all(group) }
+          Fairlead::ActiveJob::AfterCommit.run(group.map(&:job)) { routing.publish_all(group) }
         end
         entries.count { |entry| !entry.discarded? }
       end

@@ -1,6 +1,7 @@
 # frozen_string_literal: true
 
 require "set"
+require_relative "commit"
 require_relative "outbox"
 
 module Fairlead
@@ -8,8 +9,6 @@ module Fairlead
     # Turns jobs into rows of the outbox when the agent cannot take them. A job's publish and its row share a token, so they make one job.
     class Fallback
       WARNING_PAUSE = 60 # seconds
-      # The lines of a batch have no status, so these are codes.
-      UNAVAILABLE = %w[no_agent broker_unavailable overloaded not_sent outcome_unknown].freeze
 
       def initialize
         @warned_at = -Float::INFINITY
@@ -22,7 +21,7 @@ module Fairlead
         return yield if eligible.empty?
 
         results = yield.to_h
-        failed = results.select { |entry, result| eligible.include?(entry) && UNAVAILABLE.include?(result.error&.code) }
+        failed = results.select { |entry, result| eligible.include?(entry) && Commit::UNAVAILABLE.include?(result.error&.code) }
         (commit(failed) ? results.merge(failed.transform_values { BatchResult.new }) : results).to_a
       end
 

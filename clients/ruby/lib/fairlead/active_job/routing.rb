@@ -1,5 +1,6 @@
 # frozen_string_literal: true
 
+require_relative "commit"
 require_relative "fallback"
 
 module Fairlead
@@ -39,7 +40,10 @@ module Fairlead
       # Tries every job, and raises the first error if any was neither stored nor written to the outbox.
       def publish_all(entries)
         results = @fallback.around(entries) { entries.group_by(&:queue).flat_map { |queue, group| group.zip(store(queue, group)) } }
-        results.each { |entry, result| entry.record(result.error, duplicate: result.duplicate) }
+        results.each do |entry, result|
+          entry.record(result.error, duplicate: result.duplicate)
+          Commit.storing(entry.job)&.record(entry.job, result.error)
+        end
         failures = results.filter_map { |entry, result| [entry, result.error] if result.error }
         raise failure(*failures.first, failures.size, entries.size) unless failures.empty?
       end
@@ -68,6 +72,11 @@ module Fairlead
       end
 
       def attempt(queue, entries)
+        commit = Commit.storing(entries.first.job)
+        commit ? commit.publish(entries.size) { transmit(queue, entries) } : transmit(queue, entries)
+      end
+
+      def transmit(queue, entries)
         messages = entries.map { |entry| entry.message { levels(queue) } }
         return Fairlead.publish_batch(queue, messages) unless messages.one?
 
