@@ -141,6 +141,8 @@ class Exchange(BaseHTTPRequestHandler):
             self.pull(name, int(query["max"]))
         elif call == "messages":
             self.answer(201, json.dumps(agent.publish(name, body, self.lower_headers())).encode())
+        elif call == "check":
+            self.answer(200, json.dumps(agent.check(name, self.lower_headers())).encode())
         elif call == "schedules":
             self.schedules(name, detail, body, query.get("key"))
         elif call == "batch":

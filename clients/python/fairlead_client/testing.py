@@ -268,6 +268,13 @@ class FakeAgent:
     # ---- what the socket does: override it to have it refuse, by raising FairleadError, or misbehave ----
 
     def publish(self, queue: str, data: bytes, headers: Mapping[str, str]) -> Dict[str, Any]:
+        return self._admit(queue, data, headers)
+
+    def check(self, queue: str, headers: Mapping[str, str]) -> Dict[str, Any]:
+        return {"duplicate": self._admit(queue, None, headers)["duplicate"]}
+
+    def _admit(self, queue: str, data: Optional[bytes], headers: Mapping[str, str]) -> Dict[str, Any]:
+        """Answer a publish. Without ``data``, it stores nothing."""
         level = _level(headers.get("fairlead-priority") or str((len(self.levels) - 1) // 2), self.levels)
         key, id = unquote(headers.get("fairlead-key", "")), headers.get("fairlead-id", "").strip(" \t")
         cost = headers.get("fairlead-cost", "1")
@@ -292,6 +299,8 @@ class FakeAgent:
             blocks = earlier and (dedup == "window" or dedup == "unfinished" and earlier.state not in ENDED)
             if earlier and blocks and "fairlead-replace" not in headers:
                 return {"queue": queue, "priority": level, "key": key, "seq": earlier.message.seq, "duplicate": True}
+            if data is None:
+                return {"duplicate": False}
             if earlier and earlier.state == "waiting" and earlier.pause in ("", "sleep", "signal") and "fairlead-replace" in headers:
                 self._withdraw(earlier.message, "replaced")
             seq = next(self._numbers)

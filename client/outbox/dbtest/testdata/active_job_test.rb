@@ -276,6 +276,30 @@ class FallbackTest < OutboxCase
     assert_equal [[job.job_id], ["POST"]], [relayed.map(&:id), agent.requests.map { |request| request[/\A\S+/] }]
   end
 
+  def test_the_jobs_of_a_commit_become_rows_after_one_timeout
+    tries = 0
+    Fairlead::Duration.stub(:now, -> { tries * 5 }) do
+      Fairlead.stub(:publish, ->(*, **) { (tries += 1) && raise(UNKNOWN) }) do
+        OtherRecord.transaction { [1, 2].each { |number| WaitingJob.perform_later(number) } && ActiveJob.perform_all_later(WaitingJob.new(3)) }
+      end
+    end
+
+    assert_equal [1, [1, 2, 3], []], [tries, relayed.flat_map(&method(:arguments)), Fairlead.logger.grep(/lost/)]
+  end
+
+  def test_a_deferred_bulk_loses_only_its_refused_job
+    lost = WaitingJob.new("lost").tap { |job| job.queue_name = "unknown" }
+    assert_raises(Fairlead::Error) do
+      OtherRecord.transaction do
+        ActiveJob.perform_all_later(WaitingJob.new(1), lost)
+        WaitingJob.perform_later(2)
+      end
+    end
+
+    assert_equal [1, 2], relayed.flat_map(&method(:arguments))
+    assert_equal([lost.job_id], Fairlead.logger.grep(/is lost/).map { |line| line[/Job ID: (\S+)\)/, 1] })
+  end
+
   def test_a_revoked_job_and_a_test_get_the_error
     without_agent do
       revoked = Fairlead::Outage::Run.new.tap { |run| run.ended = true }

@@ -8,7 +8,7 @@ from datetime import timedelta
 from unittest import mock
 
 from harness import NO_AGENT, Case, manage, rows, sql
-from django.db import transaction
+from django.db import connections, transaction
 from django.test import TestCase, override_settings
 from django.utils import timezone
 from shop.celery_tasks import waiting
@@ -115,6 +115,18 @@ class TestTasks(Fallback, Case):
 
     def send(self, at=None):
         return echo.using(run_after=at).enqueue(account=self.account)
+
+    def test_tasks_that_wait_for_another_database_get_no_check_and_cost_one_timeout(self):
+        connections.settings["other"] = connections.settings["default"]
+        self.addCleanup(connections.settings.pop, "other")
+        self.addCleanup(connections["other"].close)
+        options = {"outbox": "other", "tenant": "shop.tenant_of"}
+        sent, clock = [], mock.patch("fairlead_client.django.patience.time", monotonic=lambda: 6.0 * len(sent))
+        check = mock.patch("fairlead_client.adapter.queues.Queues.check_publish", side_effect=UNAVAILABLE[1])
+        with override_settings(TASKS={"default": {"BACKEND": "fairlead_client.django.Backend", "QUEUES": [], "OPTIONS": options}}):
+            with clock, check, failing(UNKNOWN, answered=lambda: sent.append("slowly")), transaction.atomic():
+                ids = [self.send().id for _ in range(3)]
+        self.assertEqual(([job.id for job in self.relayed()], sent), (ids, ["slowly"]))
 
 
 class TestCelery(Fallback, Case):

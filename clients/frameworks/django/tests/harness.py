@@ -46,12 +46,13 @@ class Case(unittest.TestCase):
         self.addCleanup(process.kill)
         return process
 
-    def agent(self, default=QUEUE, mail=QUEUE, more=""):
+    def agent(self, default=QUEUE, mail=QUEUE, more="", nats=None):
         """Start an agent with these settings of its queues. Started again, it has its jobs."""
         queues = [f"{{name: {name}, {lines}}}" for name, lines in (("default", default), ("shop-mail", mail)) if lines is not None]
         file = self.folder / "fairlead.yaml"
+        nats = nats or f"embedded: {{store_dir: {self.folder}/data, sync_interval: 2m}}"
         file.write_text(
-            f"agent: {{id: pod-1}}\nnats: {{embedded: {{store_dir: {self.folder}/data, sync_interval: 2m}}}}\n"
+            f"agent: {{id: pod-1}}\nnats: {{{nats}}}\n"
             f"listen: {{socket: {self.folder}/agent.sock, probes_http: '', dashboard_http: ''}}\nqueues: [{', '.join(queues)}]\n{more}"
         )
         process = self.spawn(["fairlead", "run", "--config", file], "agent.log")

@@ -7,15 +7,19 @@ import re
 import time
 from collections.abc import Iterable, Mapping
 from functools import lru_cache, partial
-from typing import Any, Callable, Literal, NamedTuple
+from typing import Any, Callable, Literal, NamedTuple, TypeVar
+from urllib.parse import urlencode
 
 from ..connection import configured, queue_path, shared
+from ..delivery import delivery_header
 from ..errors import FairleadError
 from ..outages import without_waiting
-from ..publishing import Published, publish
+from ..publishing import Published, publish, request_headers
 from ..rows import OutboxRow, marked_row
-from ..values import MAX_KIND, Payload
+from ..values import MAX_KIND, Payload, draft
 from .tenants import agent_key
+
+T = TypeVar("T")
 
 MAX_NAME = 48
 MAX_LEVELS = 100
@@ -49,6 +53,15 @@ class Queue(NamedTuple):
     def clamp(self, level: int) -> int:
         """Return the nearest level that this queue has."""
         return min(max(level, 0), self.levels - 1)
+
+
+class Pending(NamedTuple):
+    """The jobs that a caller will publish to a queue before the one that it checks, and the bytes of their payloads."""
+
+    ahead: int  #: those of the same tenant
+    ahead_bytes: int
+    others: int  #: those of other tenants
+    others_bytes: int
 
 
 # By socket and name. It outlives the Queues, of which frameworks make one for each thread or request.
@@ -146,16 +159,24 @@ class Queues:
         :func:`agent_key`.
         """
         options.update(key=agent_key(key), kind=_fitted(kind), socket=self._socket)
+        return self._at_level(theirs, level, partial(publish, self.name(theirs), data, **options))
+
+    def check_publish(
+        self, theirs: str, size: int, pending: Pending, *, key: str, kind: str, level: int | Callable[[Queue], int] | None, **options: Any
+    ) -> None:
+        """Raise what :meth:`publish` would raise for a payload of ``size`` bytes, once the pending jobs are stored. It stores nothing."""
+        path = f"{queue_path(self.name(theirs))}/check?{urlencode({'size': size, **pending._asdict()})}"
+
+        def ask(priority: int | None) -> None:
+            _, fields, own = draft(key=agent_key(key), kind=_fitted(kind), priority=priority, **options)
+            shared(self._socket).call("POST", path, b"", {**request_headers(fields, own), **delivery_header()}, repeatable=True)
 
         try:
-            return publish(self.name(theirs), data, priority=self._priority(theirs, level), **options)
+            self._at_level(theirs, level, ask)
         except FairleadError as error:
-            if error.code == "unknown_queue":
-                raise self._undeclared([theirs]) from None
-            if error.code != "priority_out_of_range":
+            if error.code != "not_found":
                 raise
-        self._fetch(theirs)  # its levels were unknown, or it has lost some
-        return publish(self.name(theirs), data, priority=self._priority(theirs, level), **options)
+            self.require(theirs)  # an agent of 1.4.0 lacks the call
 
     def row(
         self, theirs: str, data: Payload, *, key: str, kind: str, priority: int, scale: Scale, plan_inherited: bool, **options: Any
@@ -170,6 +191,18 @@ class Queues:
         if priority or scale != "relative":
             options["priority"] = min(max(priority, -MAX_LEVELS), MAX_LEVELS)
         return marked_row(self.name(theirs), data, {**options, "key": agent_key(key), "kind": _fitted(kind)}, marks)
+
+    def _at_level(self, theirs: str, level: int | Callable[[Queue], int] | None, call: Callable[..., T]) -> T:
+        """Make a call with a task's ``priority``, and once more if the queue turns out to lack that level."""
+        try:
+            return call(priority=self._priority(theirs, level))
+        except FairleadError as error:
+            if error.code == "unknown_queue":
+                raise self._undeclared([theirs]) from None
+            if error.code != "priority_out_of_range":
+                raise
+        self._fetch(theirs)  # its levels were unknown, or it has lost some
+        return call(priority=self._priority(theirs, level))
 
     def _priority(self, theirs: str, level: int | Callable[[Queue], int] | None) -> int | None:
         if level is None:

@@ -7,7 +7,6 @@ import json
 import logging
 import math
 import re
-import time
 from collections.abc import Mapping, Sequence
 from contextlib import AbstractContextManager
 from functools import cache, cached_property, partial
@@ -23,24 +22,25 @@ from django.tasks.signals import task_enqueued
 from django.utils.crypto import get_random_string
 
 from ..adapter import locks, tenants
-from ..adapter.queues import MAX_NAME, Queue
+from ..adapter.queues import MAX_NAME, Pending, Queue
 from ..aio import in_thread
+from ..connection import configured
 from ..django_outbox import transactions
-from ..django_outbox.fallback import Send, is_temporary
+from ..django_outbox.fallback import Send
 from ..errors import FairleadError
 from ..lookup import job
-from ..outages import pause
 from ..rows import OutboxRow
 from ..values import ANY_TENANT, Name
 from . import options, plans, results
 from .checks import check_settings
+from .commit import Outgoing, Room, Waiting
 from .envelope import Envelope, find_task
+from .patience import Patience
 
 log = logging.getLogger("fairlead_client")
 
 MAX_ID = 63  # characters that Django allows
 RANDOM_PART = 22  # characters of an id, if its queue's name leaves room
-RETRY_PAUSE = 0.1  # seconds
 
 # A result's id begins with its queue, so that one request finds it.
 _ID = re.compile(rf"([A-Za-z0-9_-]{{1,{MAX_NAME}}})-[A-Za-z0-9]{{1,{RANDOM_PART}}}")
@@ -84,17 +84,21 @@ class Backend(BaseTaskBackend):
         envelope = Envelope.of(result, tenant, plan)
         lock = self._lock_of(task, args, kwargs)
         payload = envelope.encode()  # now, so that a bad argument fails before the commit
-        store = partial(self._store, result, envelope, payload, lock)
         if self.config.outbox and self.config.outbox.in_transaction():
             if self.config.outbox.insert(self._row(result, envelope, payload, lock)):
                 self._announce(result, envelope)
-        elif self.config.on_commit:
-            transaction.on_commit(store, using=self.config.on_commit)
+            return result
+        delayed = envelope.run_after is not None and envelope.run_after > envelope.enqueued_at
+        room = Room(configured(self.config.socket), queue, delayed, tenant.key, len(payload))
+        outgoing = Outgoing(result, room, partial(self._store, result, envelope, payload, lock), partial(self._announce, result, envelope))
+        if self.config.on_commit:
+            transaction.on_commit(Waiting.of(self.config.on_commit).hook_for(outgoing), using=self.config.on_commit)
         elif self.config.on_commit is None and transactions.runs_commit_hooks(DEFAULT_DB_ALIAS):
-            self._keep_trying(partial(self.config.queue_names.require, envelope.queue))  # now, an error can still roll the transaction back
-            transaction.on_commit(store)
+            waiting = Waiting.of(DEFAULT_DB_ALIAS)
+            self._check(result, envelope, lock, room.size, waiting.ahead_of(room))
+            transaction.on_commit(waiting.hook_for(outgoing))
         else:
-            store()
+            outgoing.send()
         return result
 
     async def aenqueue(self, task: Task, args: Sequence[Any], kwargs: Mapping[str, Any]) -> TaskResult:
@@ -114,32 +118,32 @@ class Backend(BaseTaskBackend):
             return envelope.plan if envelope.plan in (self.config.queue_names.get(envelope.queue).definition.get("plans") or ()) else ""
         return envelope.plan
 
-    def _store(self, result: TaskResult, envelope: Envelope, payload: bytes, lock: locks.Lock) -> None:
+    def _publish_options(self, result: TaskResult, envelope: Envelope, lock: locks.Lock) -> dict[str, Any]:
+        """Return the options of a task's publish. It may ask the agent for the queue's plans."""
+        level = partial(level_of, envelope.priority) if envelope.priority else None
+        return {"level": level, "plan": self._plan_in_queue(envelope), **_job_options(result, envelope, lock)}
+
+    def _check(self, result: TaskResult, envelope: Envelope, lock: locks.Lock, size: int, pending: Pending) -> None:
+        """Raise what the task's publish would raise, while an error can still roll the transaction back."""
+
+        def ask() -> None:
+            if self.config.outbox:  # a row takes the task if NATS is away after the commit
+                self.config.queue_names.require(envelope.queue)
+            else:
+                self.config.queue_names.check_publish(envelope.queue, size, pending, **self._publish_options(result, envelope, lock))
+
+        Patience().keep_trying(ask, self.config.enqueue_timeout)
+
+    def _store(self, result: TaskResult, envelope: Envelope, payload: bytes, lock: locks.Lock, patience: Patience) -> None:
         def publish(**more: Any) -> None:
-            self.config.queue_names.publish(
-                envelope.queue, payload, level=partial(level_of, envelope.priority) if envelope.priority else None,
-                plan=self._plan_in_queue(envelope), **_job_options(result, envelope, lock), **more,
-            )  # fmt: skip
+            patience.try_once(lambda: self.config.queue_names.publish(envelope.queue, payload, **self._publish_options(result, envelope, lock), **more))
 
         if self.config.outbox:
             send = Send(self.config.outbox, self.config.socket)
             row = partial(self._row, result, envelope, payload, lock, headers=send.headers)
-            self._keep_trying(partial(send.publish_or_write, partial(publish, headers=send.headers), row))
+            patience.keep_trying(partial(send.publish_or_write, partial(publish, headers=send.headers), row), self.config.enqueue_timeout)
         else:
-            self._keep_trying(publish)  # the id makes a repeat safe
-        self._announce(result, envelope)
-
-    def _keep_trying(self, call: Callable[[], None]) -> None:
-        """Make a call until the agent has answered or the time is up."""
-        end = time.monotonic() + self.config.enqueue_timeout
-        unknown = None
-        while True:
-            try:
-                return call()
-            except FairleadError as error:
-                unknown = error if error.code == "outcome_unknown" else unknown
-                if not is_temporary(error) or time.monotonic() >= end or not pause(RETRY_PAUSE):
-                    raise (unknown or error) from None  # a later refusal does not prove that nothing was stored
+            patience.keep_trying(publish, self.config.enqueue_timeout)  # the id makes a repeat safe
 
     def _row(self, result: TaskResult, envelope: Envelope, payload: bytes, lock: locks.Lock, **more: Any) -> OutboxRow:
         return self.config.queue_names.row(
