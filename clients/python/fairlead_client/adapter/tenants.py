@@ -4,16 +4,23 @@ from __future__ import annotations
 
 import hashlib
 import inspect
+import logging
 import math
+import os
 import re
+import sys
+import threading
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from contextvars import ContextVar
 from decimal import Decimal
+from functools import cache
 from numbers import Real
 from typing import Any, Callable, NamedTuple
 
 from ..values import text
+
+log = logging.getLogger("fairlead_client")
 
 Picker = Callable[[str, Sequence[Any], Mapping[str, Any]], object]
 """The app's callable. It takes a task's name, args and kwargs, and returns a key, a key and a weight, or None."""
@@ -34,7 +41,22 @@ class Tenant(NamedTuple):
 
 NOBODY = Tenant()
 
-_running: ContextVar[Tenant] = ContextVar("fairlead_tenant", default=NOBODY)
+
+class _Block:
+    """A running task, or a ``with`` block that acts for a tenant."""
+
+    def __init__(self, tenant: Tenant) -> None:
+        self.tenant = tenant
+        self.thread = threading.current_thread()
+        self.alone = True  # it has not ended, and no block of another tenant has run beside it
+
+
+_POOLS = ("concurrent.futures.thread", "multiprocessing.pool")  # the modules whose threads serve any caller
+
+_running: ContextVar[_Block | None] = ContextVar("fairlead_tenant", default=None)
+_probe: ContextVar[object] = ContextVar("fairlead_probe")
+_blocks: set[_Block] = set()  # those that have not ended
+os.register_at_fork(after_in_child=_blocks.clear)
 
 
 def read(value: object, source: str = "the tenant") -> Tenant:
@@ -78,14 +100,49 @@ def choose(picker: Picker | None, name: str, args: Sequence[Any], kwargs: Mappin
             picked.close()
             raise TypeError("the tenant callable is an async def: make it a plain function")
         tenant = read(picked, f"what the tenant callable returned for {name}")
-    return tenant if tenant.key else _running.get()
+    if tenant.key or (block := _running.get()) is None:
+        return tenant
+    if block.tenant.key and is_left_over():
+        _warn_of_left_over_context()
+        return NOBODY
+    return block.tenant
+
+
+def is_left_over() -> bool:
+    """Report whether this thread has a task's context only because the task has started it, and may now be working for someone else.
+
+    That needs ``thread_inherit_context``, which is on in a Python without the GIL. A thread that was given its context on purpose looks the
+    same. So any thread outside the standard library's pools keeps the context for as long as no other tenant can be using it.
+    """
+    block, thread = _running.get(), threading.current_thread()
+    if not getattr(sys.flags, "thread_inherit_context", False) or block is None or block.thread is thread:
+        return False
+    # Python has no public way to get the current context, or the one that a thread has started with.
+    token = _probe.set(mark := object())
+    is_first_context = (getattr(thread, "_context", None) or {}).get(_probe) is mark
+    _probe.reset(token)
+    return is_first_context and (not block.alone or getattr(getattr(thread, "_target", None), "__module__", "") in _POOLS)
+
+
+@cache
+def _warn_of_left_over_context() -> None:
+    log.warning(
+        "a task has no tenant, because the thread that enqueues it may serve several tenants: "
+        "to pass the tenant on, run the thread's function with contextvars.copy_context().run"
+    )
 
 
 @contextmanager
 def running(tenant: Tenant) -> Iterator[None]:
     """Have the tasks that this thread, greenlet or coroutine enqueues meanwhile inherit a tenant."""
-    token = _running.set(tenant)
+    token = _running.set(block := _Block(tenant))
+    _blocks.add(block)
+    for other in _blocks.copy():
+        if other.tenant.key != tenant.key:
+            other.alone = block.alone = False
     try:
         yield
     finally:
+        block.alone = False
+        _blocks.discard(block)
         _running.reset(token)
