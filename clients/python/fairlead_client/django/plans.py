@@ -8,7 +8,7 @@ from contextvars import ContextVar
 from enum import Enum
 from typing import Any
 
-from ..adapter.tenants import Picker, Tenant
+from ..adapter.tenants import Picker, Tenant, is_left_over
 
 _running: ContextVar[tuple[str, str]] = ContextVar("fairlead_plan", default=("", ""))  # the running task's key and plan
 
@@ -25,7 +25,7 @@ def choose(picker: Picker | None, tenant: Tenant, name: str, args: Sequence[Any]
 def inherited(tenant: Tenant) -> str:
     """Return the plan of the running task if it is this tenant's, or ""."""
     key, plan = _running.get()
-    return plan if key == tenant.key else ""
+    return plan if key == tenant.key and not is_left_over() else ""
 
 
 @contextmanager

@@ -42,7 +42,7 @@ _message: ContextVar[Message | None] = ContextVar("fairlead_message", default=No
 
 def current_message() -> Message | None:
     """Return the running task's message, for its ``key``, ``progress``, ``cost`` and ``revoked``. It is None outside a worker's task."""
-    return _message.get()
+    return None if tenants.is_left_over() else _message.get()
 
 
 class Runner:
