@@ -2,6 +2,7 @@ package world
 
 import (
 	"bytes"
+	"encoding/base64"
 	"encoding/json"
 
 	"github.com/fairlead/fairlead/agent/api"
@@ -33,17 +34,32 @@ type settleExtra struct {
 	Failed         bool          `json:"failed,omitempty"`
 	PublishedRetry bool          `json:"published_retry,omitempty"`
 	WasRetry       bool          `json:"was_retry,omitempty"`
-	// Output travels as base64, so that its size is predictable and no content can make the request unreadable.
-	Output        []byte       `json:"output,omitempty"`
-	OutputDropped bool         `json:"dropped,omitempty"`
-	StepLog       *api.StepLog `json:"step_log,omitempty"`
+	Output         base64Text    `json:"output,omitempty"`
+	OutputDropped  bool          `json:"dropped,omitempty"`
+	StepLog        *api.StepLog  `json:"step_log,omitempty"`
 
 	Pause    journal.Pause `json:"pause,omitempty"`
 	Room     journal.Room  `json:"room,omitempty"`
 	NoWork   bool          `json:"no_work,omitempty"`
-	Progress []byte        `json:"progress,omitempty"`
-	// NoCost is true for a pause without a reported cost. Cost is then 0, as 1.3.0 sends it.
+	Progress base64Text    `json:"progress,omitempty"`
+	// NoCost says to ignore Cost. An agent of 1.4.0 sends it for a pause without a reported cost.
 	NoCost bool `json:"no_cost,omitempty"`
+}
+
+// base64Text travels as base64, so that its size is predictable and no content can make the request unreadable. Unlike a
+// slice, it can be compared.
+type base64Text string
+
+// MarshalText encodes t as base64.
+func (t base64Text) MarshalText() ([]byte, error) {
+	return base64.StdEncoding.AppendEncode(nil, []byte(t)), nil
+}
+
+// UnmarshalText decodes base64.
+func (t *base64Text) UnmarshalText(text []byte) error {
+	plain, err := base64.StdEncoding.AppendDecode(nil, text)
+	*t = base64Text(plain)
+	return err
 }
 
 // takenExtra holds the fields of one delivered job that do not fit into its binary encoding. Row is the job's index in
@@ -74,17 +90,15 @@ func requestJSON(r *leader.Request) []byte {
 	}
 	for i := range r.Settle {
 		s := &r.Settle[i]
-		e := settleExtra{Row: uint(i), WholeKey: s.WholeKey, WholeQueue: s.WholeQueue, Cost: s.Cost, Output: []byte(s.Output), OutputDropped: s.OutputDropped}
+		e := settleExtra{WholeKey: s.WholeKey, WholeQueue: s.WholeQueue, Cost: s.Cost, Output: base64Text(s.Output), OutputDropped: s.OutputDropped}
 		e.Crashed, e.Witness, e.Stop, e.Failed = s.Crashed, s.Witness, s.Stop, s.Failed
-		e.Pause, e.NoWork, e.Progress = s.Pause, s.NoWork, []byte(s.Progress)
+		e.Pause, e.NoWork, e.Progress = s.Pause, s.NoWork, base64Text(s.Progress)
 		e.Room, e.StepLog, e.PublishedRetry, e.WasRetry = s.Room, s.StepLog, s.PublishedRetry, s.WasRetry
-		if s.Pause != 0 && s.Cost == nil {
-			e.Cost, e.NoCost = new(int64), true
-		}
 		if compatibleResult(s.Result) != s.Result {
 			e.Result = s.Result
 		}
-		if e.Result != "" || s.Cost != nil || s.Crashed || s.Failed || s.Stop != 0 || s.Output != "" || s.OutputDropped || s.StepLog != nil || s.PublishedRetry || s.WasRetry {
+		if e != (settleExtra{}) {
+			e.Row = uint(i)
 			x.Settle = append(x.Settle, e)
 		}
 	}
@@ -100,8 +114,10 @@ func requestJSON(r *leader.Request) []byte {
 func answerJSON(a *leader.Answer) []byte {
 	var x extras
 	for i := range a.Taken {
-		if t := &a.Taken[i]; t.Snoozes > 0 || t.Excused > 0 || t.Isolation != journal.Shared {
-			x.Taken = append(x.Taken, takenExtra{Row: uint(i), Snoozes: t.Snoozes, Excused: t.Excused, Losses: t.Losses, Isolation: t.Isolation})
+		t := &a.Taken[i]
+		if e := (takenExtra{Snoozes: t.Snoozes, Excused: t.Excused, Losses: t.Losses, Isolation: t.Isolation}); e != (takenExtra{}) {
+			e.Row = uint(i)
+			x.Taken = append(x.Taken, e)
 		}
 	}
 	text, _ := json.Marshal(struct { // cannot fail: numbers, strings and times
