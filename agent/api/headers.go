@@ -86,7 +86,7 @@ const HeaderProcess = "Fairlead-Process"
 
 // OnceHeader is the application header with the token of a publish, of [MaxOnce] bytes at most. A queue stores one job
 // for each token of a tenant within its dedup window, and the job's id then opens no window. The header is not stored.
-// It is an application header because every agent accepts those; see [AgentStatus.PublishTokens].
+// It is an application header because every agent accepts those.
 const OnceHeader = "x-fairlead-once"
 
 // MaxOnce is the most bytes of the value of [OnceHeader].

@@ -3,7 +3,6 @@ package conformance
 import (
 	"os/exec"
 	"slices"
-	"strings"
 	"syscall"
 	"testing"
 
@@ -90,18 +89,4 @@ func TestDrainTimeout(t *testing.T) {
 		// The worker has a free slot, so the job may come again before a slow handler has returned.
 		w.printed("start revoked end start", "start revoked start end")
 	}, func(a *agent) { a.more = "agent: {drain_timeout: 1s}\n" })
-}
-
-// released makes an agent run the binary of a release.
-func released(t *testing.T, release string) func(*agent) {
-	t.Helper()
-	longtest.WithBuildOf(t, release)
-	if err := exec.Command("git", "cat-file", "-e", release+"^{commit}").Run(); err != nil {
-		t.Skip("this checkout lacks commit", release)
-	}
-	tree, err := exec.Command("../../.ci/release-tree", release).Output()
-	if err != nil {
-		t.Fatal(err)
-	}
-	return func(a *agent) { a.binary = strings.TrimSpace(string(tree)) + "/fairlead" }
 }

@@ -20,16 +20,6 @@ func TestRaces(t *testing.T) {
 	})
 }
 
-// The order comes from the list of steps, and the tenant from a filter, which that agent has too.
-func TestAnAgentOf130NeedsNoUpgradeForRacesAndLookups(t *testing.T) {
-	longtest.Only(t)
-	t.Parallel()
-	runCases(t, []testCase{
-		{name: "races: with an agent of 1.3.0", queue: withSteps + twoAttempts, run: raceWithinARun},
-		{name: "no key, with an agent of 1.3.0", queue: ", fair_share: true, history: 1h", run: lookupsWithoutKey},
-	}, released(t, "402e2d92"))
-}
-
 // failOnce makes a job run again, so that its output comes from a run in which all outcomes are stored.
 const failOnce = `{"name":"flaky","fail":true}`
 

@@ -29,13 +29,13 @@ import (
 func TestChecker(t *testing.T) {
 	harness.Slow(t)
 	harness.Parallel(t)
-	binary, draw := harness.Fairlead, checker.Draw
+	binary := harness.Fairlead
 	if release := os.Getenv("FAIRLEAD_RELEASE"); release != "" {
-		binary, draw = harness.ReleasedAgent(t, release), checker.DrawForRelease
+		binary = harness.ReleasedAgent(t, release)
 	}
 	forSeeds(t, 2, func(t *testing.T, seed int) {
 		harness.Parallel(t)
-		checkPlan(t, draw(seed), binary)
+		checkPlan(t, checker.Draw(seed), binary)
 	})
 }
 

@@ -10,7 +10,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/integration/internal/harness"
 	"github.com/fairlead/fairlead/internal/core/journal"
 )
@@ -99,7 +98,7 @@ func TestANewAgentRefusesAnOldLeaderAndWritesNothing(t *testing.T) {
 
 			refusing := harness.Launch(t, harness.Settings{ID: "newcomer", NATS: server.URL, YAML: file})
 			harness.Equal(t, "the new agent fails", refusing.Wait(harness.Timeout) > 0, true)
-			harness.WantText(t, refusing.Stderr.String(), "veteran", "1.3.0")
+			harness.WantText(t, refusing.Stderr.String(), "veteran", "1.4.0")
 			after := lastingData(server)
 			harness.Equal(t, "what is stored", fmt.Sprint(slices.Sorted(maps.Keys(after))), fmt.Sprint(slices.Sorted(maps.Keys(before))))
 			for what, want := range before {
@@ -130,52 +129,28 @@ func TestANewAgentTakesOverFromAKilledOldLeader(t *testing.T) {
 	runAJobInEachQueue(a, "new")
 }
 
-// The test ends with the manual's way back, through the previous release.
-func TestAnOldAgentBesideANewFleetNeitherLeadsNorGetsAJob(t *testing.T) {
+// An agent of 1.3.0 knows every feature that the journal requires, so it can win an election.
+func TestAnOldAgentBesideANewFleetGetsNoJobAndIsReported(t *testing.T) {
 	harness.Slow(t)
 	harness.Parallel(t)
-	refused, previous := harness.ReleasedAgent(t, harness.NewestRefusedRelease), harness.ReleasedAgent(t, harness.PreviousRelease)
 	server := harness.StartNATS(t)
 	first := startSixQueues(server, "first", harness.Fairlead)
 	awaitLeaderOfSix(first, "first")
-	old := startSixQueues(server, "veteran", refused)
-	wantNoJob := func(when string) {
-		for _, queue := range sixQueues {
-			got, _ := old.App(queue).TryPull(1, 200*time.Millisecond) // without a leader, it may fail
-			harness.Equal(t, "jobs at the old agent "+when, len(got), 0)
-		}
-	}
+	old := startSixQueues(server, "veteran", harness.ReleasedAgent(t, harness.NewestRefusedRelease))
 	for _, queue := range sixQueues {
 		old.Publish(queue, "waits")
 		harness.Eventually(t, "the leader has the job", harness.Timeout, func() bool { return first.Queue(queue).Waiting == 1 })
+		harness.Equal(t, "jobs at the old agent", len(old.App(queue).Pull(1, 200*time.Millisecond)), 0)
 	}
-	wantNoJob("under a new leader")
-	harness.Eventually(t, "the old agent's status names the cause", harness.Timeout, func() bool { return old.HasWarning("1.3.0") })
+	harness.Eventually(t, "the old agent's status names the cause", harness.Timeout, func() bool { return old.HasWarning("1.4.0") })
 
-	second := startSixQueues(server, "second", harness.Fairlead)
+	watcher := harness.StartAgent(t, harness.Settings{
+		ID: "watcher", NATS: server.URL, YAML: strings.Replace(sixQueuesFile("timeout: 1h"), "coordination: {", "coordination: {lead: false, ", 1),
+	})
 	first.Stop()
-	awaitLeaderOfSix(second, "second")
-	wantNoJob("after a change of leader")
-
-	second.Stop()
+	awaitLeaderOfSix(watcher, "veteran")
+	harness.Eventually(t, "the new agent reports the old leader", harness.Timeout, func() bool { return watcher.HasWarning("older than 1.4.0", "veteran") })
 	for _, queue := range sixQueues {
-		harness.Eventually(t, "the old agent cannot lead", harness.Timeout, func() bool {
-			return old.HasWarning("queue "+queue, journal.FeaturePausedSchedules)
-		})
-	}
-	wantNoJob("without a leader")
-	harness.Equal(t, "the old agent's terms", harness.CountTerms(old), 0)
-
-	between := startSixQueues(server, "between", previous)
-	for _, queue := range sixQueues {
-		harness.Eventually(t, "the journal no longer requires the feature", harness.Timeout, func() bool {
-			var status api.QueueStatus
-			return between.AdminCall("GET", "/v1/queues/"+queue, "", &status) == nil && !slices.Contains(status.JournalRequires, journal.FeaturePausedSchedules)
-		})
-	}
-	between.Stop()
-	awaitLeaderOfSix(old, "veteran")
-	for _, queue := range sixQueues {
-		old.WantJobs(queue, "waits")
+		watcher.WantJobs(queue, "waits")
 	}
 }

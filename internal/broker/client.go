@@ -86,7 +86,6 @@ type Client struct {
 	publishers        sync.Map // queue -> *publisher
 	streamAbsentSince sync.Map // queue -> the time.Time since which its stream has not responded
 	recent            world.Recent
-	tokensIgnored     sync.Map // the queues that have an agent which ignores the tokens of publishes
 	leaderless        sync.Map // the queues whose leader did not respond to a delayed publish
 	freeingSpace      sync.Map // the queues whose leader was just asked to free space
 

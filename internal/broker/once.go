@@ -22,8 +22,8 @@ import (
 // queue's stream: a stand-in that names the job's handle. A repeat follows the marker to the job. If it finds none, the
 // first publish has failed or is still under way, and the repeat stores the job under the same handle and message id.
 //
-// An agent of 1.3.0 ignores the token, and stores a job with a dedup window under the job's id. So a publish with both a
-// token and a window does the same while the queue has such an agent, and while JetStream remembers the job's id.
+// A publish without a token stores a job with a dedup window under the job's id. So a publish with both a token and a window
+// does the same while JetStream remembers that id.
 
 const (
 	// onceIDPrefix starts the message id of a job with a token, and markerIDPrefix that of its marker. No encoded tenant
@@ -39,22 +39,6 @@ func (j *publishOp) markerID() string { return markerIDPrefix + j.token + ":" + 
 // checksToken reports whether the publish must look for an earlier one with its token before it writes.
 func (p *Publication) checksToken() bool {
 	return p.Once != "" && (!p.At.IsZero() || p.Dedup != api.DedupNone)
-}
-
-// HonoursTokens reports whether all agents of the named queue recognise a publish by its token, as far as this agent
-// knows. It does not block.
-func (c *Client) HonoursTokens(queue string) bool {
-	_, ignored := c.tokensIgnored.Load(queue)
-	return !ignored
-}
-
-// SetHonoursTokens records what the named queue's leader has said about its agents. It does not block.
-func (c *Client) SetHonoursTokens(queue string, all bool) {
-	if all {
-		c.tokensIgnored.Delete(queue)
-	} else {
-		c.tokensIgnored.Store(queue, true)
-	}
 }
 
 // awaitTokenCheck is like checkToken, but waits briefly for a stream that does not respond.
@@ -74,9 +58,8 @@ func (j *publishOp) checkToken() (Receipt, error) {
 			return r, err
 		}
 	}
-	hasWindow := j.Dedup == "" || j.Dedup == api.DedupWindow
-	byID := hasWindow && !j.c.HonoursTokens(j.queue.Name)
-	if hasWindow && !byID {
+	hasWindow, byID := j.Dedup == "" || j.Dedup == api.DedupWindow, false
+	if hasWindow {
 		holder, err := j.findInQueue(j.qualifiedID())
 		if err != nil {
 			return Receipt{}, err

@@ -194,7 +194,7 @@ func (l *leader) commitTake(t *pendingTake, empty bool) {
 	now := l.w.Now()
 	a := Answer{Tight: l.q.Tight(), Advice: l.q.Advise(now, t.incarnation), Doubtful: l.q.DoubtfulPercent(), Lasting: l.q.LastingPercent()}
 	if empty {
-		a.State, a.Modern = Dry, true
+		a.State = Dry
 	}
 	if !t.parkedAt.IsZero() && len(t.taken) > 0 {
 		a.Parked = now.Sub(t.parkedAt)

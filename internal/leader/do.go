@@ -1,9 +1,17 @@
 package leader
 
 import (
+	"errors"
+
 	"github.com/fairlead/fairlead/internal/core/journal"
 	"github.com/fairlead/fairlead/internal/core/queue"
 )
+
+// unknownRequest is the answer to a request of a later release.
+const unknownRequest Refusal = "unknown_request"
+
+// ErrUnknownRequest means that the queue's leader is too old for a request. It has changed nothing.
+var ErrUnknownRequest = errors.New("the queue's leader runs an older version, which does not know this request: upgrade that agent")
 
 // handleDo routes a request from an operator or a publisher to its handler.
 func (l *leader) handleDo(d *Do, reply func(*Answer)) {
@@ -30,15 +38,13 @@ func (l *leader) handleDo(d *Do, reply func(*Answer)) {
 	case d.Ended != nil:
 		l.handleEnded(d.Ended, d.ProveUnfinished, reply)
 	case d.Delivered != nil:
-		l.handleDelivered(d, reply)
+		l.returnUnarrived(d, reply)
 	case d.Failed != nil:
 		l.handleFailed(d.Failed, reply)
 	case d.Storage != nil:
 		l.q.ReportStorage(l.w.Now(), d.Storage)
 		reply(l.stampAnswer(Answer{}))
 		l.makeProgress()
-	case d.previousDo != previousDo{}:
-		l.handlePrevious(&d.previousDo, reply)
 	case d.Wake != nil:
 		l.handleWake(*d.Wake, reply)
 	case d.Steps != nil:
@@ -62,6 +68,8 @@ func (l *leader) handleDo(d *Do, reply func(*Answer)) {
 		reply(l.stampAnswer(Answer{Plan: plan, PlanFrom: from}))
 	case d.Plan != nil: // it comes last, because other requests can carry it; see Do.forPrevious
 		reply(l.stampAnswer(Answer{Plan: l.q.PlanOf(*d.Plan)}))
+	default:
+		reply(l.stampAnswer(Answer{Refused: unknownRequest}))
 	}
 }
 
@@ -78,8 +86,8 @@ func (l *leader) handleRoom(room Room, reply func(*Answer)) {
 	}
 }
 
-// handleDelivered returns the jobs that an ended agent has not delivered, in as many records as that takes.
-func (l *leader) handleDelivered(d *Do, reply func(*Answer)) {
+// returnUnarrived returns the jobs that an ended agent has not delivered, in as many records as that takes.
+func (l *leader) returnUnarrived(d *Do, reply func(*Answer)) {
 	if l.q.ReturnUnarrived(l.w.Now(), d.Delivered) {
 		l.commit(func() { reply(l.stampAnswer(Answer{})) })
 	} else {

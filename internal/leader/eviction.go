@@ -13,7 +13,7 @@ type Room struct {
 	Evict bool `json:"evict,omitempty"` // the leader may evict waiting jobs
 }
 
-// Refusal says why the leader cannot free capacity for a message.
+// Refusal says why the leader has refused a request, such as one to free capacity for a message.
 type Refusal string
 
 // Full means that eviction is not allowed, or that no job is waiting. LowerThanAll means that all waiting jobs have a

@@ -2,7 +2,6 @@ package leader
 
 import (
 	"math"
-	"slices"
 	"time"
 
 	"github.com/fairlead/fairlead/internal/core/queue"
@@ -24,7 +23,6 @@ type fleet struct {
 	fewestLeads    int              // the fewest queues that any willing member leads
 	pulse          *queue.Pulse     // cached for the answers to heartbeats
 	pulseAt        time.Time
-	ignoresTokens  bool // an agent lacks tokensAbility
 }
 
 type peer struct {
@@ -39,7 +37,6 @@ func (f *fleet) recordHeartbeat(incarnation string, p peer) {
 		f.peers = map[string]*peer{}
 	}
 	f.peers[incarnation] = &p
-	f.ignoresTokens = f.ignoresTokens || !slices.Contains(p.Features, tokensAbility)
 }
 
 // resetLiveness treats every agent as if it had sent a heartbeat at the given time. Call it after the leader's process
@@ -71,9 +68,8 @@ func (l *leader) reviewFleet(now time.Time) {
 	for _, incarnation := range l.fleet.expire(now.Add(-peerExpiryHeartbeats * l.m.o.Beat)) {
 		l.waiters.drop(incarnation) // if it returns, its next heartbeat tells it about work
 	}
-	l.fleet.fewestLeads, l.fleet.ignoresTokens = math.MaxInt32, false
+	l.fleet.fewestLeads = math.MaxInt32
 	for _, p := range l.fleet.peers {
-		l.fleet.ignoresTokens = l.fleet.ignoresTokens || !slices.Contains(p.Features, tokensAbility)
 		if p.Willing {
 			l.fleet.fewestLeads = min(l.fleet.fewestLeads, p.Leads)
 		}
@@ -101,7 +97,7 @@ func (l *leader) handleHeartbeat(r *Request, reply func(*Answer), requestHeartbe
 	}
 	a := Answer{Revoked: revoked, Work: l.q.HasWork(now), Pulse: f.pulse, Advice: l.q.Advise(now, r.Boot)}
 	a.Work = a.Work || r.Slots != nil && r.Slots.Standby && l.q.KeepsSlots()
-	a.Abilities, a.Modern = f.abilities(), true
+	a.Abilities = ownAbilities
 	a.Problems, a.Notice = l.problems(), l.warning()
 	if !isSupported(r.Peer.Features) {
 		a.Problems = append(a.Problems, memberTooOld)

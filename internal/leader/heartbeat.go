@@ -1,8 +1,6 @@
 package leader
 
 import (
-	"slices"
-
 	"github.com/fairlead/fairlead/internal/core/queue"
 )
 
@@ -68,7 +66,7 @@ func (m *Member) handleHeartbeatAnswer(a *Answer) {
 	}
 	m.reportAdvice(a.Advice)
 	m.reports.relayed, m.reports.notice = a.Problems, a.Notice
-	if m.learnSupport(a); m.support == unsupported {
+	if m.learnSupport(a); m.support == unsupported || a.State != Wait && !isSupported(a.Abilities) {
 		m.reports.relayed = append(a.Problems, Problem{"leader_too_old", leaderTooOld(a.Leader).Error()})
 	}
 	m.idle.skipHeartbeat = a.Dormant
@@ -77,9 +75,6 @@ func (m *Member) handleHeartbeatAnswer(a *Answer) {
 	}
 	if a.State == Wait {
 		return
-	}
-	if m.o.HonoursTokens != nil {
-		m.o.HonoursTokens(slices.Contains(a.Abilities, tokensAbility))
 	}
 	if a.Pulse != nil {
 		m.pulse = *a.Pulse

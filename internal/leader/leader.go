@@ -187,10 +187,10 @@ func (l *leader) Handle(r *Request, reply func(*Answer), work func()) {
 	case l.phase != serving:
 		a := Answer{State: Wait, Problems: l.problems()}
 		if r.Beat != nil { // a new agent need not wait for the recovery to learn this leader's version
-			a.Abilities = l.fleet.abilities()
+			a.Abilities = ownAbilities
 		}
 		reply(l.stampAnswer(a))
-	case r.Take != nil && !l.fleet.mayTake(r):
+	case r.Take != nil && !r.Supported:
 		reply(l.stampAnswer(Answer{State: Wait}))
 	case r.Take != nil:
 		l.handleTake(r, reply, work)

@@ -34,9 +34,6 @@ type Options struct {
 	Track func(Term) Tracker
 	// NewLeader is called when a new term has begun, on this agent or another one. It may be nil.
 	NewLeader func()
-	// HonoursTokens is told after each heartbeat whether all of the queue's agents recognise a repeated publish by its
-	// token. It may be nil.
-	HonoursTokens func(all bool)
 	// CountDelayed counts the delayed jobs in each level. It calls done on the member's goroutine, with nil if the
 	// count fails. CountDelayed may be nil.
 	CountDelayed func(done func([]uint64))
@@ -384,7 +381,7 @@ func (m *Member) Do(d Do, done func(*Answer)) {
 }
 
 // sendDo is like [Member.Do], but also tells the callback why there was no answer. The error is [ErrAnswerLost] if the
-// leader might have executed the request, and [ErrNoAnswer] if it did not.
+// leader might have executed the request, and [ErrNoAnswer] or [ErrUnknownRequest] if it did not.
 func (m *Member) sendDo(d Do, done func(*Answer, error)) {
 	if m.closed {
 		done(nil, ErrNoAnswer)
@@ -397,6 +394,8 @@ func (m *Member) sendDo(d Do, done func(*Answer, error)) {
 			done(nil, ErrAnswerLost)
 		case a.State == Wait:
 			done(nil, ErrNoAnswer)
+		case a.Refused == unknownRequest:
+			done(nil, ErrUnknownRequest)
 		default:
 			done(a, nil)
 		}

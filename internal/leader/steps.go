@@ -25,8 +25,6 @@ type StepAnswer struct {
 	Status  queue.Status `json:"status,omitempty"` // to Charge: as in [DeliveryAnswer]
 	Charged bool         `json:"charged,omitempty"`
 	Ended   bool         `json:"ended,omitempty"` // to Signal: the job has ended
-
-	previousStepAnswer
 }
 
 // handleSteps answers once the journal has confirmed that this agent still leads. A deposed leader would otherwise let a
@@ -47,8 +45,7 @@ func (l *leader) handleSteps(r *StepRequest, reply func(*Answer)) {
 		reply(l.stampAnswer(Answer{Steps: a}))
 		return
 	default:
-		a.Wakes = true
-		reply(l.stampAnswer(Answer{Steps: a}))
+		reply(l.stampAnswer(Answer{Refused: unknownRequest}))
 		return
 	}
 	l.proveLeadership()

@@ -2,17 +2,23 @@ package leader
 
 import (
 	"slices"
+	"strings"
 	"testing"
+
+	"golang.org/x/mod/semver"
 
 	"github.com/fairlead/fairlead/internal/core/journal"
 	"github.com/fairlead/fairlead/internal/core/queue"
 	"github.com/fairlead/fairlead/internal/testkit/expect"
+	"github.com/fairlead/fairlead/internal/version"
 )
 
-// abilitiesOf120 are what version 1.2.0 lists.
-var abilitiesOf120 = slices.DeleteFunc(slices.Clone(previousAbilities), func(name string) bool {
-	return name == oldestAbility || name == "restored_ends"
-})
+// These are the journal features and abilities of earlier releases, as far as this one looks at them.
+var (
+	abilitiesOf120 = []string{journal.FeatureIsolation, journal.FeatureLocks}
+	abilitiesOf130 = append(slices.Clone(abilitiesOf120), "paused_schedules")
+	abilitiesOf140 = append(slices.Clone(abilitiesOf130), "publish_tokens")
+)
 
 // handle passes a request of the process "other" to the leader, and returns the answer.
 func (s fixture) handle(r Request) (answer *Answer) {
@@ -34,8 +40,8 @@ func TestOnlyASupportedAgentGetsJobs(t *testing.T) {
 	}{
 		"this version, before its heartbeat": {nil, true, Dry},
 		"any other, before its heartbeat":    {nil, false, Wait},
-		"1.3.0":                              {previousAbilities, false, Dry},
-		"1.2.0":                              {abilitiesOf120, false, Wait},
+		"1.4.0":                              {abilitiesOf140, true, Dry},
+		"1.3.0":                              {abilitiesOf130, false, Wait},
 	} {
 		s := newFixture(t, 1)
 		if c.abilities != nil {
@@ -50,21 +56,39 @@ func TestTheJournalKeepsOldAgentsFromLeading(t *testing.T) {
 	expect.Equal(t, "required", slices.Contains(s.agents[0].member.lead.log.Required(), journal.FeaturePausedSchedules), true)
 }
 
-func TestThePreviousReleaseGetsItsPermits(t *testing.T) {
-	s := newFixture(t, 1)
-	for _, d := range []previousDo{{Locks: true}, {PauseKinds: true}, {PauseSchedules: true}, {PurgeKind: &Purge{Kind: "mail"}}} {
-		a := s.handle(Request{Do: &Do{previousDo: d, Plan: new(string)}})
-		expect.Equal(t, "granted", a.Locks && a.Granted, true)
+func TestThePreviousReleaseFindsTheAbilitiesThatItNeeds(t *testing.T) {
+	listed := newFixture(t, 1).beatWith(abilitiesOf140).Abilities
+	for _, ability := range abilitiesOf140 {
+		expect.Equal(t, ability, slices.Contains(listed, ability), true)
 	}
-	expect.Equal(t, "signals wake", s.handle(Request{Do: &Do{Steps: &StepRequest{}}}).Steps.Wakes, true)
-	a := s.beatWith(previousAbilities)
-	expect.Equal(t, "it sees a leader like itself", a.Modern && slices.Equal(a.Abilities, previousAbilities), true)
 }
 
-// oldLeaderWorld makes the leader look like one of 1.2.0, and counts the takes and the Do requests that reach it.
+// Without its mark, a release could not be told from its predecessor, and so the next one could not keep that from leading.
+func TestThisReleaseHasAMark(t *testing.T) {
+	isCurrent := func(ability string) bool {
+		number, isMark := strings.CutPrefix(ability, "release_")
+		return isMark && semver.Compare("v"+strings.ReplaceAll(number, "_", "."), semver.MajorMinor("v"+version.Source)) >= 0
+	}
+	expect.Equal(t, "the journal knows it", slices.ContainsFunc(journal.KnownFeatures(), isCurrent), true)
+	expect.Equal(t, "heartbeats list it", slices.ContainsFunc(ownAbilities, isCurrent), true)
+	expect.Equal(t, "the journal requires it, which would bar the previous release", slices.ContainsFunc(ownFeatures.Names, isCurrent), false)
+}
+
+func TestAnUnknownRequestIsRefused(t *testing.T) {
+	s := newFixture(t, 2)
+	for _, d := range []Do{{}, {Steps: &StepRequest{}}} {
+		var refusal error
+		s.agents[1].run(func() { s.agents[1].member.sendDo(d, func(_ *Answer, err error) { refusal = err }) })
+		s.until("the request has ended", func() bool { return refusal != nil })
+		expect.Equal(t, "the error", refusal, ErrUnknownRequest)
+	}
+}
+
+// oldLeaderWorld makes the leader look like an older one, and counts the takes and the Do requests that reach it.
 type oldLeaderWorld struct {
 	World
-	asked int
+	abilities []string
+	asked     int
 }
 
 func (w *oldLeaderWorld) Ask(r *Request, done func(*Answer, error), work func()) {
@@ -73,7 +97,7 @@ func (w *oldLeaderWorld) Ask(r *Request, done func(*Answer, error), work func())
 	}
 	w.World.Ask(r, func(a *Answer, err error) {
 		if a != nil && a.Abilities != nil {
-			a.Abilities = abilitiesOf120
+			a.Abilities = w.abilities
 		}
 		done(a, err)
 	}, work)
@@ -84,7 +108,7 @@ func TestAMemberAsksNothingOfAnOldLeader(t *testing.T) {
 	s.store(1, "p0.k1")
 	m := s.agents[1].member
 	current := m.w
-	old := &oldLeaderWorld{World: current}
+	old := &oldLeaderWorld{World: current, abilities: abilitiesOf120}
 	m.w, m.support = old, supportUnknown
 
 	var refusal error
@@ -99,4 +123,16 @@ func TestAMemberAsksNothingOfAnOldLeader(t *testing.T) {
 	m.w = current
 	r, _ = s.take(s.agents[1], Take{Max: 1})
 	expect.Equal(t, "jobs from a supported leader", len(r.Taken), 1)
+}
+
+// A leader of 1.4.0 lists the same while an agent of 1.3.0 is among its members, so work must go on.
+func TestAMemberReportsALeaderOf130AndKeepsWorking(t *testing.T) {
+	s := newFixture(t, 2)
+	s.store(1, "p0.k1")
+	m := s.agents[1].member
+	m.w = &oldLeaderWorld{World: m.w, abilities: abilitiesOf130}
+	s.run(3 * sec)
+	r, _ := s.take(s.agents[1], Take{Max: 1})
+	expect.Equal(t, "the jobs", len(r.Taken), 1)
+	expect.Equal(t, "the problem", m.reports.reported[0].Reason, "leader_too_old")
 }

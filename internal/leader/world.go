@@ -259,8 +259,6 @@ type Do struct {
 	Steps *StepRequest `json:"steps,omitempty"`
 	// Outcomes asks how jobs like a failed one have fared.
 	Outcomes *OutcomesQuery `json:"outcomes,omitempty"`
-
-	previousDo
 }
 
 // OutcomesQuery names the tenant and the kind of a job; see [queue.Queue.OutcomesOf].
@@ -326,11 +324,9 @@ type Answer struct {
 	Delivery  *DeliveryAnswer   `json:"delivery,omitempty"` // to Do.Delivery
 	Ended     []uint64          `json:"ended,omitempty"`    // to Do.Ended
 	GivenUp   []uint64          `json:"given_up,omitempty"` // to Do.Ended: those that have failed, and are not dead letters yet
-	Failed    *FailedAnswer     `json:"failed,omitempty"`   // to Do.Failed; nil from a leader of 1.3.0
+	Failed    *FailedAnswer     `json:"failed,omitempty"`   // to Do.Failed
 	Woken     *queue.Woken      `json:"woken,omitempty"`    // to Do.Wake
 	Outcomes  *queue.Outcomes   `json:"outcomes,omitempty"` // to Do.Outcomes
 	Steps     *StepAnswer       `json:"steps,omitempty"`    // to Do.Steps
 	Attempt   *inflight.Attempt `json:"attempt,omitempty"`  // to an adoption
-
-	previousAnswer
 }

@@ -71,7 +71,7 @@ func listDead(ctx context.Context, c *client.Client, queue string, q api.DeadQue
 		page, err := c.DeadPage(call, queue, q)
 		cancel()
 		if err != nil {
-			return nil, nameOlderAgent(ctx, c, err)
+			return nil, err
 		}
 		list.Dead, list.Next, list.Unsearched = append(list.Dead, page.Dead...), page.Next, list.Unsearched+page.Unsearched
 		list.Total = max(page.Total, uint64(len(list.Dead)))

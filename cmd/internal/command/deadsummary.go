@@ -47,8 +47,7 @@ The output shows an id for each group. To retry one group, run "fairlead dead re
 func summarizeDead(ctx context.Context, c *client.Client, queue string, q api.DeadQuery) (*api.DeadSummary, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, timeoutFor(q), errAgentTimeout)
 	defer cancel()
-	summary, err := c.DeadSummary(ctx, queue, q)
-	return summary, nameOlderAgent(ctx, c, err)
+	return c.DeadSummary(ctx, queue, q)
 }
 
 // timeoutFor returns the timeout of a request that reads dead letters. A search reads each of their payloads.

@@ -105,7 +105,7 @@ func listJobs(ctx context.Context, c *client.Client, queue string, q api.JobQuer
 		page, err := c.Jobs(call, queue, q)
 		cancel()
 		if err != nil {
-			return nil, nameOlderAgent(ctx, c, err)
+			return nil, err
 		}
 		if len(page.Jobs) > 0 || len(list.Jobs) == 0 { // the note of an empty page says why it is empty
 			list.Note = cmp.Or(list.Note, page.Note)

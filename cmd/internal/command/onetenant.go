@@ -88,7 +88,7 @@ func latestDeadLetter(ctx context.Context, c *client.Client, queue string, q api
 	for more := true; more; more = q.After != "" {
 		list, err := c.DeadPage(ctx, queue, q)
 		if err != nil {
-			return nil, nameOlderAgent(ctx, c, err)
+			return nil, err
 		}
 		for i := range list.Dead {
 			latest = &list.Dead[i]

@@ -82,7 +82,7 @@ func (r *bulkRerun) plan(ctx context.Context, q api.JobQuery) (_ []uint64, err e
 	}
 	plan, err := r.client.PlanRerun(ctx, r.queue, q, resume)
 	if err != nil {
-		return nil, nameOlderAgent(ctx, r.client, err)
+		return nil, err
 	}
 	if resume == "" {
 		r.token.until = plan.Until.Add(time.Microsecond - 1).Truncate(time.Microsecond)

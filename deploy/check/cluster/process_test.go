@@ -15,7 +15,7 @@ import (
 const (
 	root     = "../../.."
 	chart    = root + "/deploy/chart"
-	released = "402e2d92"
+	released = "157bbb66"
 	patience = 4 * time.Minute
 	logTail  = 2000 // bytes
 )

@@ -23,14 +23,12 @@ var planSlots = map[string]int{"": 2, "free": 1, "premium": 3}
 
 // A definition holds a queue's settings. A zero value turns a feature off, or means that there is no limit.
 type definition struct {
-	name                 string
-	levels               int
-	fair, ordered, plans bool
-	history, subscribes  bool
-	steps                bool // jobs store steps, and give way
-	sharesStorage        bool
-	// forRelease marks a queue for 1.3.0, which ignores the tokens of publishes.
-	forRelease             bool
+	name                   string
+	levels                 int
+	fair, ordered, plans   bool
+	history, subscribes    bool
+	steps                  bool // jobs store steps, and give way
+	sharesStorage          bool
 	inFlight, perKey       int
 	maxMessages, maxPerKey int
 	maxBytes               int

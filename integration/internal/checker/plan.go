@@ -56,19 +56,14 @@ type stepAction struct {
 }
 
 // Draw generates the plan for the given seed.
-func Draw(seed int) Plan { return draw(seed, false) }
-
-// DrawForRelease generates a plan that 1.3.0 can run. The plan uses no tokens of publishes.
-func DrawForRelease(seed int) Plan { return draw(seed, true) }
-
-func draw(seed int, forRelease bool) Plan {
+func Draw(seed int) Plan {
 	return rapid.Custom(func(t *rapid.T) Plan {
 		var p Plan
 		for agent := range Agents {
 			p.restarts[agent] = oneOf(t, agentStopped, agentKilled)
 		}
 		for i := range queuesInPlan {
-			p.scripts = append(p.scripts, drawScript(t, fmt.Sprint("q", i), forRelease))
+			p.scripts = append(p.scripts, drawScript(t, fmt.Sprint("q", i)))
 		}
 		p.scripts = append(p.scripts, script{queue: drillQueue, drill: drawDrill(t)})
 		p.Distance = oneOf(t, 0, 250*time.Microsecond, time.Millisecond)
@@ -97,9 +92,8 @@ func (p Plan) Settings() string {
 	return events + "queues:\n" + queues.String() + "capsules:\n" + capsules.String()
 }
 
-func drawScript(t *rapid.T, name string, forRelease bool) script {
+func drawScript(t *rapid.T, name string) script {
 	s := script{queue: drawDefinition(t, name), drill: drawDrill(t)}
-	s.queue.forRelease = forRelease
 	s.queue.pressure, s.pipelines = drawPressure(t, s.queue), drawPipelines(t, s.queue)
 	style := drawStyle(t, s.queue)
 	choices := drawMix(t)

@@ -15,7 +15,7 @@ import (
 func drawRerun(t *rapid.T, _ *messageStyle) action {
 	agent, age := drawAgent(t), drawAge(t)
 	return func(s *session) {
-		if age%2 == 1 && !s.queue.forRelease {
+		if age%2 == 1 {
 			s.rerunBatch(agent, s.claimReruns(age, max(age-1, 0), max(age-2, 0)))
 			return
 		}

@@ -12,9 +12,6 @@ const repeatingTenant = "repeating"
 // repeatTokens publishes several jobs with one id, each under a token of its own, and repeats each publish at the other
 // agent. One of the jobs enters the queue before its repeat.
 func (s *session) repeatTokens() {
-	if s.queue.forRelease {
-		return
-	}
 	const brief = 20 * time.Millisecond
 	for _, delay := range []time.Duration{0, brief, longDuration} {
 		first, repeat := s.drillMessage(repeatingTenant), s.drillMessage(repeatingTenant)

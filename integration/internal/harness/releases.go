@@ -12,25 +12,26 @@ import (
 
 // These are the commits of earlier releases, whose stored data must keep working.
 const (
-	BeforeJournal  = "65bc27f"
-	JournalV1      = "e89be54"
-	WithJobTable   = "7565c45"
-	WithErasures   = "faf87287"
-	WithEvents     = "355ce08d"
-	WithSteps      = "85292a10"
-	WithSignals    = "9e4a1be9"
-	WithFollowUps  = "340faac2"
-	WithSpareSlots = "a62ddd4f"
-	WithStepLogs   = "bc7e47d0"
-	WithAdoption   = "af1dab0f"
-	WithOutbox     = "ebf332f7"
-	WithReruns     = "402e2d92"
+	BeforeJournal   = "65bc27f"
+	JournalV1       = "e89be54"
+	WithJobTable    = "7565c45"
+	WithErasures    = "faf87287"
+	WithEvents      = "355ce08d"
+	WithSteps       = "85292a10"
+	WithSignals     = "9e4a1be9"
+	WithFollowUps   = "340faac2"
+	WithSpareSlots  = "a62ddd4f"
+	WithStepLogs    = "bc7e47d0"
+	WithAdoption    = "af1dab0f"
+	WithOutbox      = "ebf332f7"
+	WithReruns      = "402e2d92"
+	WithSharedSyncs = "157bbb66"
 )
 
 // PreviousRelease can share a queue with the code under test, and NewestRefusedRelease cannot.
 const (
-	PreviousRelease      = WithReruns
-	NewestRefusedRelease = WithOutbox
+	PreviousRelease      = WithSharedSyncs
+	NewestRefusedRelease = WithReruns
 )
 
 // These commits are no releases, but their stored data must keep working too. Each has introduced a format.
@@ -47,7 +48,7 @@ const (
 // JournalReleases lists the releases that have a journal. They are the commits in .ci/releases.
 var JournalReleases = []string{
 	JournalV1, WithJobTable, WithErasures, WithEvents, WithSteps, WithSignals, WithFollowUps, WithSpareSlots, WithStepLogs,
-	WithAdoption, WithOutbox, WithReruns,
+	WithAdoption, WithOutbox, WithReruns, WithSharedSyncs,
 }
 
 // ReleaseTree returns a folder with the source of an earlier commit and its agent, named fairlead.

@@ -29,9 +29,13 @@ const FeaturePausedKinds = "paused_kinds"
 // requires it, which keeps agents before 1.3.0 from leading.
 const FeaturePausedSchedules = "paused_schedules"
 
+// FeatureRelease15 marks release 1.5. Each release has such a mark, which adds no operation. A leader requires the mark of the
+// previous release, which keeps all earlier ones from leading.
+const FeatureRelease15 = "release_1_5"
+
 // KnownFeatures returns the names of the features that this version understands.
 func KnownFeatures() []string {
-	return []string{FeatureIsolation, FeatureLocks, FeatureCostBurst, FeaturePausedKinds, FeaturePausedSchedules}
+	return []string{FeatureIsolation, FeatureLocks, FeatureCostBurst, FeaturePausedKinds, FeaturePausedSchedules, FeatureRelease15}
 }
 
 // Equal reports whether f and o have the same Required flag, and the same names in the same order.

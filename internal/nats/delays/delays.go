@@ -46,8 +46,7 @@ type Delays struct {
 	Enter func(q config.Queue, m *nats.Msg, done func(wire.PubAck, error))
 	// EnterRetry, unless it is nil, replaces Enter for a framework's retry.
 	EnterRetry func(q config.Queue, m *nats.Msg, done func(wire.PubAck, error))
-	// Ask sends d to a queue's leader and waits for its decision. The decision is nil if the leader's version is too
-	// old to give one.
+	// Ask sends d to a queue's leader and waits for its decision.
 	Ask func(ctx context.Context, queue string, d leader.Delays) (*leader.Ruling, error)
 	// BackupHold reports whether a running backup needs the originals of moved jobs to be kept. If it is nil, they are
 	// never kept. Set it before the first call of Move.

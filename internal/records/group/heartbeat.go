@@ -23,8 +23,7 @@ type heartbeat struct {
 	Capsules    []Capsule        `json:"capsules"`
 	Definitions map[string]stamp `json:"definitions"`
 	IntervalMS  int64            `json:"interval_ms"`
-	Relays      bool             `json:"relays,omitempty"`    // the agent can act as the relay
-	Schedules   bool             `json:"schedules,omitempty"` // always true; without it, 1.3.0 warns that this agent ignores schedules
+	Relays      bool             `json:"relays,omitempty"` // the agent can act as the relay
 }
 
 // stamp identifies a queue's definition by its revision and the hash of its settings.
@@ -67,7 +66,7 @@ func (g *Group) runHeartbeats(ctx context.Context) {
 		}
 		h := heartbeat{
 			Agent: g.cfg.Agent, Boot: g.cfg.Boot, Born: g.born, Capsules: g.capsules, Definitions: map[string]stamp{},
-			IntervalMS: g.cfg.Interval.Milliseconds(), Relays: true, Schedules: true,
+			IntervalMS: g.cfg.Interval.Milliseconds(), Relays: true,
 		}
 		for _, o := range g.own {
 			h.Definitions[o.Name] = o.stamp

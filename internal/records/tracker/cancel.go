@@ -76,9 +76,6 @@ func (s *search) cancelSelected() (r Result, err error) {
 		}
 	}
 	handle := cmp.Or(want.Handle, "*")
-	if want.Kind != "" {
-		handle = "*"
-	}
 	var jobs []queue.DelayedJob
 	r.Next = &Cursor{Source: fromDelayed, Pos: s.After.Pos}
 	for len(jobs) < min(cmp.Or(want.Most, maxPageJobs), maxPageJobs) && (r.Next.Pos == s.After.Pos || time.Until(s.deadline) > queryTimeout/2) {

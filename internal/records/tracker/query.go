@@ -72,7 +72,7 @@ type Selection struct {
 	Most   int     `json:"most,omitempty"`
 	// Overwrite requests that the jobs' messages be overwritten on the server's disk. It is not a filter.
 	Overwrite bool `json:"overwrite,omitempty"`
-	// Kind is one more filter. With it, Handle is ignored, because 1.3.0 sends a made-up one.
+	// Kind is one more filter.
 	Kind string `json:"kind,omitempty"`
 }
 
@@ -89,8 +89,6 @@ type Result struct {
 	Applied []string `json:"applied,omitempty"`
 	// Unsearched counts the jobs before Next that match all filters but Scan.Contains, and have no payload to search.
 	Unsearched int `json:"unsearched,omitempty"`
-
-	previousResult
 }
 
 // Found is one job in a [Result]. It also has the job's cursor for paging, and the details that a caller needs in order

@@ -79,9 +79,7 @@ func (s *search) run() Result {
 
 func (s *search) answer() (Result, error) {
 	if s.Delayed != nil {
-		r, err := s.cancelSelected()
-		r.Selected, r.ByKind = true, s.Delayed.Kind != ""
-		return r, err
+		return s.cancelSelected()
 	}
 	if s.Reserve != "" {
 		return s.reserve()
@@ -118,7 +116,6 @@ func (s *search) reserve() (r Result, err error) {
 	if holder != nil {
 		r.Found = []Found{{Job: *holder, Open: true}}
 	}
-	r.Reserved = true
 	return r, s.awaitStored()
 }
 

@@ -49,7 +49,7 @@ type LeaderFunc func(context.Context, leader.Do) (*leader.Answer, error)
 type leaderCaller struct{ retrying atomic.Int64 }
 
 // Ask sends a request through the given function, and retries until a queue's leader answers. It returns false if ctx
-// ends or failoverTime passes first.
+// ends or failoverTime passes first, or if the leader does not know the request.
 func (c *leaderCaller) Ask(ctx context.Context, send LeaderFunc, request leader.Do) (_ *leader.Answer, ok bool) {
 	ctx, cancel := context.WithTimeout(ctx, failoverTime)
 	defer cancel()
@@ -61,7 +61,7 @@ func (c *leaderCaller) Ask(ctx context.Context, send LeaderFunc, request leader.
 		if lost, tracked := ctx.Value(lostAnswerKey{}).(*atomic.Bool); tracked && errors.Is(err, leader.ErrAnswerLost) {
 			lost.Store(true)
 		}
-		if !c.pause(ctx) {
+		if errors.Is(err, leader.ErrUnknownRequest) || !c.pause(ctx) {
 			return nil, false
 		}
 	}

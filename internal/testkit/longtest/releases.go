@@ -8,7 +8,7 @@ import (
 
 // built lists the releases that CI builds for each change: the newest that agents refuse, and the previous one.
 // ".ci/run prepare" builds the same ones.
-var built = []string{"ebf332f7", "402e2d92"}
+var built = []string{"402e2d92", "157bbb66"}
 
 // BeforeRelease is like [Only], but also needs ALL_TESTS=1, which "make everything" sets, or FAIRLEAD_SLOW=1. It is for
 // tests that first compile a program for minutes.
