@@ -128,10 +128,8 @@ func TestWhileNATSIsAwayTheStatusSaysSoFirst(t *testing.T) {
 	harness.Virtually(t, func(t *testing.T) {
 		f := startHangingFleetWith(t, 1, starterQueue(t))
 		a := f.agents[0]
-		f.startWorker(a, 4)
-		f.wantServed("at first", a, 0)
-		f.hang("q", "busy")
-		f.wantServed("after the burst", a, 2)
+		f.publishQuiet()
+		f.publishBusy(1, "")
 		a.App("q").Hold(1)
 		harness.Eventually(t, "the status names the worker without slots", harness.Timeout, func() bool { return a.HasWarning("slots is unknown") })
 		f.server.Restart(func() {

@@ -101,21 +101,6 @@ func TestALoneTenantFillsEverySlot(t *testing.T) {
 	})
 }
 
-func TestNoSlotIsKeptBesideAWorkerThatDeclaresNone(t *testing.T) {
-	harness.Virtually(t, func(t *testing.T) {
-		f := startHangingFleet(t, 1)
-		a := f.agents[0]
-		f.startWorker(a, 4)
-		f.wantServed("at first", a, 0)
-		f.publishBusy(100, "")
-		f.wantServed("after the burst", a, 3)
-		a.App("q").Hold(2)
-		time.Sleep(2 * time.Second)
-		harness.Equal(t, "the hanging jobs", f.workers.Hanging.Load(), 4)
-		harness.Equal(t, "the status says why", a.HasWarning("spare_slots has no effect", api.HeaderSlots), true)
-	})
-}
-
 func TestAStandbyRunsTheJobsThatLeaveSlotsFree(t *testing.T) {
 	harness.Virtually(t, func(t *testing.T) {
 		f := startHangingFleet(t, 1)

@@ -111,14 +111,30 @@ func (l *leader) dispatch(now time.Time) {
 // request is a request for jobs that found the queue empty and waits at the leader. It moves back to the pending
 // requests, and is not parked again.
 func (l *leader) resumeParked(now time.Time) bool {
-	if len(l.parked) == 0 || !l.q.HasWork(now) {
+	if len(l.parked) == 0 {
 		return false
 	}
 	t := l.parked[0]
-	l.parked[0], l.parked = nil, l.parked[1:]
+	if l.q.HasWork(now) {
+		l.parked[0], l.parked = nil, l.parked[1:]
+	} else if i := l.parkedStandby(); i >= 0 && l.q.HasKeptJob(now) {
+		t = l.parked[i]
+		l.parked = slices.Delete(l.parked, i, i+1)
+	} else {
+		return false
+	}
 	t.maxPark = 0
 	l.takes = append(l.takes, t)
 	return true
+}
+
+// parkedStandby returns the index of the oldest parked request that may take a kept slot's job, or -1 if there is none or no
+// slot is kept.
+func (l *leader) parkedStandby() int {
+	if !l.q.KeepsSlots() {
+		return -1
+	}
+	return slices.IndexFunc(l.parked, func(t *pendingTake) bool { return t.Standby })
 }
 
 // tryServe tries to answer a request for jobs. If the queue is empty and the request allows it, tryServe parks the
@@ -218,7 +234,7 @@ func (l *leader) answerTake(t *pendingTake, a Answer) {
 	a.Taken = t.taken
 	t.reply(l.stampAnswer(a))
 	if a.State == Dry {
-		l.waiters.add(t.incarnation, t.Accepts, t.wake)
+		l.waiters.add(waiter{incarnation: t.incarnation, accepts: t.Accepts, standby: t.Standby, wake: t.wake})
 		l.wakeOne()
 	}
 }
@@ -305,15 +321,7 @@ func (l *leader) wakeOne() {
 	if l.phase != serving || l.awaitsListing() || l.waking || l.dispatching || l.waiters.len() == 0 || len(l.takes) > 0 {
 		return
 	}
-	now := l.w.Now()
-	if !l.q.HasWork(now) {
-		return
-	}
-	weakest := queue.AcceptsShared // the most restrictive kind of take that would get a job
-	for weakest > queue.AcceptsAlone && !l.q.HasWorkFor(now, weakest) {
-		weakest--
-	}
-	w := l.waiters.pop(weakest)
+	w := l.nextWaiter(l.w.Now())
 	if w == nil {
 		return // the members learn of the work from their next heartbeats
 	}
@@ -325,6 +333,21 @@ func (l *leader) wakeOne() {
 			l.wakeOne()
 		}
 	})
+}
+
+// nextWaiter removes and returns the agent that has waited longest, among those that would get a job now. It can return nil.
+func (l *leader) nextWaiter(now time.Time) *waiter {
+	if !l.q.HasWork(now) {
+		if l.waiters.standbys > 0 && l.q.HasKeptJob(now) {
+			return l.waiters.popStandby()
+		}
+		return nil
+	}
+	weakest := queue.AcceptsShared // the most restrictive kind of take that would get a job
+	for weakest > queue.AcceptsAlone && !l.q.HasWorkFor(now, weakest) {
+		weakest--
+	}
+	return l.waiters.pop(weakest)
 }
 
 // wakeAll wakes every agent that is waiting for work, after this leader has resigned. Each agent then sends a request

@@ -10,6 +10,7 @@ import (
 type waiter struct {
 	incarnation string
 	accepts     queue.Accepts
+	standby     bool // its take was exempt from the rules that keep slots
 	wake        func()
 	arrival     uint64
 }
@@ -20,26 +21,48 @@ type waiters struct {
 	lists         [queue.AcceptsShared + 1]list.List // one for each value of Take.Accepts, in order of arrival
 	byIncarnation map[string]*list.Element
 	arrivals      uint64
+	standbys      int
 }
 
 func (ws *waiters) len() int { return len(ws.byIncarnation) }
 
-// add appends an agent to the waiters, and replaces any earlier entry of that agent. The first argument is the id of
-// the agent's process, and the callback wakes the agent.
-func (ws *waiters) add(incarnation string, accepts queue.Accepts, work func()) {
+// add appends an agent to the waiters, and replaces any earlier entry of that agent.
+func (ws *waiters) add(w waiter) {
 	if ws.byIncarnation == nil {
 		ws.byIncarnation = map[string]*list.Element{}
 	}
-	ws.drop(incarnation)
+	ws.drop(w.incarnation)
 	ws.arrivals++
-	ws.byIncarnation[incarnation] = ws.lists[accepts].PushBack(&waiter{incarnation, accepts, work, ws.arrivals})
+	if w.arrival = ws.arrivals; w.standby {
+		ws.standbys++
+	}
+	ws.byIncarnation[w.incarnation] = ws.lists[w.accepts].PushBack(&w)
 }
 
 func (ws *waiters) drop(incarnation string) {
-	if e := ws.byIncarnation[incarnation]; e != nil {
-		ws.lists[e.Value.(*waiter).accepts].Remove(e)
-		delete(ws.byIncarnation, incarnation)
+	e := ws.byIncarnation[incarnation]
+	if e == nil {
+		return
 	}
+	w := e.Value.(*waiter)
+	ws.lists[w.accepts].Remove(e)
+	delete(ws.byIncarnation, incarnation)
+	if w.standby {
+		ws.standbys--
+	}
+}
+
+// popStandby removes and returns a waiting agent whose take was exempt. It returns nil if there is none.
+func (ws *waiters) popStandby() *waiter {
+	for i := range ws.lists {
+		for e := ws.lists[i].Front(); e != nil; e = e.Next() {
+			if w := e.Value.(*waiter); w.standby {
+				ws.drop(w.incarnation)
+				return w
+			}
+		}
+	}
+	return nil
 }
 
 // pop removes and returns the longest-waiting agent that can run all the jobs that the given [queue.Accepts] value

@@ -9,11 +9,11 @@ import (
 
 func TestTheLongestWaiterThatCanRunTheJobIsWoken(t *testing.T) {
 	var ws waiters
-	ws.add("again", queue.AcceptsAlone, nil)
-	ws.add("busy", queue.AcceptsShared, nil)
-	ws.add("gone", queue.AcceptsAlone, nil)
-	ws.add("empty", queue.AcceptsAlone, nil)
-	ws.add("again", queue.AcceptsSuspect, nil)
+	ws.add(waiter{incarnation: "again", accepts: queue.AcceptsAlone})
+	ws.add(waiter{incarnation: "busy", accepts: queue.AcceptsShared})
+	ws.add(waiter{incarnation: "gone", accepts: queue.AcceptsAlone})
+	ws.add(waiter{incarnation: "empty", accepts: queue.AcceptsAlone})
+	ws.add(waiter{incarnation: "again", accepts: queue.AcceptsSuspect})
 	ws.drop("gone")
 	got := ws.pop(queue.AcceptsSuspect).incarnation
 	if w := ws.pop(queue.AcceptsAlone); w != nil {

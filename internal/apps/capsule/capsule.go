@@ -117,6 +117,7 @@ type Capsule struct {
 	activeSource  *source          // the queue with takes in flight; nil if there is none
 	takeSentAt    time.Time        // when the first of those takes was sent, or the last reply came
 	pendingCredit int              // jobs requested by the takes in flight
+	pendingExempt int              // the part of those in exempt takes; see undeclared.go
 	parkedCredit  int              // jobs requested by a take that may wait at the leader, or 0
 	delivered     uint64
 	lastDelivery  time.Time
@@ -152,6 +153,7 @@ type source struct {
 	lastingBeside   int  // the result of Capsule.lastingBeside at the last take
 	unconstrained   bool // the last reply said that no settlement would make more jobs available
 	keepsSlots      bool // the last reply did not say so, and the queue has fair_share.spare_slots
+	exempt          bool // the last take was for workers without declared slots
 	tenure          *broker.Tenure
 	active          activeWorker
 	wasRunning      bool      // a job of the single active consumer was in flight at the last update

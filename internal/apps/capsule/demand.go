@@ -193,7 +193,7 @@ func (c *Capsule) Status() Status {
 		Name: c.o.Name, Concurrency: c.concurrency, Pulls: len(c.pulls), Credit: c.currentOffer(c.emptying, now).credit, InFlight: c.reportedInFlight(), Delivered: c.delivered,
 		Takes: c.takes, EmptyTakes: c.emptyTakes, Demand: c.hasDemand(now), Limited: c.limitedLocked(now), Failing: c.failsJobs() && c.hasDemand(now),
 	}, Isolating: c.isolating(now), LastDelivery: c.lastDelivery}
-	if _, known := c.workerSlots(now); known {
+	if _, _, known := c.workerSlots(now); known {
 		s.Slots = c.capacity.declared
 	}
 	if c.failing.suspended(now) {

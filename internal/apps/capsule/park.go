@@ -29,7 +29,7 @@ func (c *Capsule) recallStaleParkedTake(now time.Time) {
 	if s == nil || c.parkedCredit == 0 {
 		return
 	}
-	if o := c.currentOffer(nil, now); !c.mayPark(s) || o.credit < c.parkedCredit || o.accepts > s.accepted || c.takesOneJob(s) && c.parkedCredit > 1 {
+	if o := c.currentOffer(nil, now); !c.mayPark(s) || c.mustNotPark(s) || o.credit < c.parkedCredit || o.accepts > s.accepted || c.takesOneJob(s) && c.parkedCredit > 1 {
 		c.parkedCredit = 0
 		s.seat.Unpark()
 	}

@@ -29,7 +29,7 @@ func (c *Capsule) Slots(queue string) spare.Report {
 	if c.standsBy(own) {
 		return spare.Report{Slots: own.load.Unsettled(), Standby: len(c.pulls) > 0}
 	}
-	slots, known := c.workerSlots(now)
+	slots, undeclared, known := c.workerSlots(now)
 	var others spare.OtherQueues
 	for _, s := range c.sources {
 		if s == own {
@@ -45,7 +45,11 @@ func (c *Capsule) Slots(queue string) spare.Report {
 			others.Lasting += min(s.lasting, running)
 		}
 	}
-	return spare.Report{Slots: max(slots-others.Running+others.Counted, 0), Unknown: !known, Others: others}
+	r := spare.Report{Slots: max(slots-others.Running+others.Counted, 0), Others: others}
+	if !known {
+		r.Unknown, r.Exempt, r.Undeclared, r.Standby = true, true, min(undeclared, r.Slots), c.undeclaredCredit() > 0
+	}
+	return r
 }
 
 // ProvenSlots returns how many jobs of the named queue the capsule runs, plus those that its open pulls ask for.
@@ -64,8 +68,8 @@ func (c *Capsule) ProvenSlots(queue string) int {
 func (c *Capsule) standsBy(s *source) bool { return s.standby || c.takesOneJob(s) }
 
 // workerSlots returns how many jobs of all queues the workers can run at once. known is false while a worker has not
-// declared its slots.
-func (c *Capsule) workerSlots(now time.Time) (slots int, known bool) {
+// declared its slots. Each job that such a worker runs then counts as a slot, and undeclared is their number.
+func (c *Capsule) workerSlots(now time.Time) (slots, undeclared int, known bool) {
 	k, unsettled, running, overdue := &c.capacity, c.unsettled(), 0, 0
 	for session, d := range k.sessions { // order does not matter: these are sums
 		if session.Err() != nil { // its jobs may be reported as lost before it is removed
@@ -91,7 +95,10 @@ func (c *Capsule) workerSlots(now time.Time) (slots int, known bool) {
 		k.undeclaredAt = time.Time{}
 	}
 	known = k.undeclaredAt.IsZero() && !slices.ContainsFunc(c.pulls, func(p *pull) bool { return p.declaration == nil })
-	return min(slots, c.concurrency), known
+	if !known {
+		undeclared = max(unsettled-running, 0)
+	}
+	return min(slots+undeclared, c.concurrency), undeclared, known
 }
 
 func (c *Capsule) unsettled() (n int) {

@@ -91,7 +91,7 @@ func TestAWorkerWithoutSlotsLeavesTheSizeUnknown(t *testing.T) {
 		r.publish("a", 1)
 		running := r.slotSession(0).pull(1)
 		time.Sleep(time.Minute)
-		r.wantSlots("while its job runs", "a", spare.Report{Unknown: true})
+		r.wantSlots("while its job runs", "a", spare.Report{Slots: 1, Undeclared: 1, Unknown: true, Exempt: true})
 		r.ack(running...)
 		r.wantSlots("once it has gone", "a", spare.Report{})
 	})

@@ -108,8 +108,9 @@ func (c *Capsule) Advise(name string, a queue.Advice) {
 }
 
 // assign distributes the jobs fetched from s among the open pulls. It finishes a pull that becomes full or gets a job
-// that must run alone. A job that no pull can accept any more is returned to its queue.
-func (c *Capsule) assign(s *source, messages []*broker.Message, now time.Time) {
+// that must run alone. A job that no pull can accept any more is returned to its queue. The jobs of an exempt take go
+// only to workers without declared slots.
+func (c *Capsule) assign(s *source, messages []*broker.Message, exempt bool, now time.Time) {
 	var unused []*broker.Message
 	slowed, probe := c.isSlowed(s), c.pickProbe(s, messages, now)
 	for _, m := range messages {
@@ -117,7 +118,7 @@ func (c *Capsule) assign(s *source, messages []*broker.Message, now time.Time) {
 		// While the job was on its way, an adoption may have taken the slot, or the active worker's pull may have ended.
 		hasSlot := (c.adoptedJobs() == 0 || c.busySlots() < c.concurrency) && !c.awaitsActiveWorker(s, now)
 		if (!slowed || m == probe) && !s.trial.hasJob() && hasSlot {
-			p = c.claimSlot(s, m.Job)
+			p = c.claimSlot(s, m.Job, exempt)
 		}
 		if p == nil {
 			unused = append(unused, m)
@@ -156,7 +157,7 @@ const (
 // claimSlot assigns job j to the first pull whose worker can accept it, and returns that pull. It tries the pulls in
 // the order of Capsule.rank, and pulls of equal rank in the order of their arrival. It returns nil if no pull can
 // accept the job, or if the capsule is draining or stopped.
-func (c *Capsule) claimSlot(s *source, j *inflight.Job) *pull {
+func (c *Capsule) claimSlot(s *source, j *inflight.Job, exempt bool) *pull {
 	if c.stopped || c.draining {
 		return nil
 	}
@@ -166,7 +167,7 @@ func (c *Capsule) claimSlot(s *source, j *inflight.Job) *pull {
 	}
 	for rank := first; rank < ranks; rank++ {
 		for _, p := range c.pulls {
-			if c.rank(s, p) == rank && j.Assign(&s.load, p.worker) {
+			if (!exempt || p.declaration == nil) && c.rank(s, p) == rank && j.Assign(&s.load, p.worker) {
 				return claimInSequence(p)
 			}
 		}

@@ -50,12 +50,12 @@ func (c *Capsule) takeInOrder(now time.Time) {
 //   - The capsule is failing, and its next probe is not due.
 //   - The capsule stands in for a failing one, and is running the job of its trial.
 //   - The time s.skipUntil has not come, the request is not allowed to wait at the leader, and no slot has come free
-//     for a held job.
+//     for a held job. Neither does a worker without declared slots need its own request.
 //   - The queue has a single active consumer, and the capsule lacks a valid lease, is handing the lease over, has used up
 //     its fences, or is running one of the queue's jobs.
 func (c *Capsule) shouldPoll(s *source, now time.Time) bool {
 	switch {
-	case !s.defined || now.Before(s.skipUntil) && !c.mayPark(s) && !c.hasSlotForHeld(s):
+	case !s.defined || now.Before(s.skipUntil) && !c.mayPark(s) && !c.hasSlotForHeld(s) && !c.needsExemptTake(s):
 		return false
 	case s.standby && now.Before(s.nextStandbyPoll), c.isSlowed(s) && now.Before(s.slow.nextProbe), s.trial.hasJob():
 		return false
@@ -109,6 +109,10 @@ func (c *Capsule) sendTake(s *source, o offer, now time.Time) {
 	if s.def.SingleActiveConsumer || c.takesOneJob(s) {
 		o.credit = 1
 	}
+	exempt := c.exemptCredit(s, o.credit)
+	if s.exempt = exempt > 0; s.exempt {
+		o.credit = exempt
+	}
 	if c.isRoundRobin() {
 		o.credit = c.useQuota(s, o.credit)
 	}
@@ -116,13 +120,15 @@ func (c *Capsule) sendTake(s *source, o offer, now time.Time) {
 	if looksAhead {
 		o.credit += s.slow.lookAhead
 	}
-	c.pendingCredit += o.credit
+	exempt = min(exempt, o.credit)
+	c.pendingCredit, c.pendingExempt = c.pendingCredit+o.credit, c.pendingExempt+exempt
 	s.accepted = o.accepts
 	wakeups, tenure, returned := s.wakeups, s.tenure, s.returns.sent
 	sure := slices.ContainsFunc(c.pulls, func(p *pull) bool { return p.noWait && len(p.messages) == 0 })
 	take := leader.Take{Max: o.credit, Accepts: o.accepts, Fence: tenure.Fence(), Sure: sure, Park: c.mayPark(s) && !looksAhead}
 	take.TopUp = slices.ContainsFunc(c.pulls, func(p *pull) bool { return len(p.messages) > 0 })
-	take.Standby = c.standsBy(s)
+	take.Standby = c.standsBy(s) || s.exempt
+	take.Park = take.Park && !c.mustNotPark(s)
 	if take.Park {
 		c.parkedCredit = o.credit
 	}
@@ -130,12 +136,12 @@ func (c *Capsule) sendTake(s *source, o offer, now time.Time) {
 		messages := c.toMessages(s, &r, tenure)
 		c.update(func(now time.Time) {
 			c.recordTakeResult(s, &r, s.wakeups != wakeups, now)
-			c.pendingCredit, c.takeSentAt = c.pendingCredit-o.credit, now
+			c.pendingCredit, c.pendingExempt, c.takeSentAt = c.pendingCredit-o.credit, c.pendingExempt-exempt, now
 			if c.pendingCredit == 0 {
 				c.activeSource, c.parkedCredit = nil, 0
 			}
 			if s.returns.sent == returned {
-				c.assign(s, messages, now)
+				c.assign(s, messages, exempt > 0, now)
 				if r.State == leader.Dry && s.wakeups != wakeups {
 					c.finishStartedPulls()
 				}

@@ -341,6 +341,18 @@ func (q *Queue) mustLeaveSpare(s *share, free int) bool {
 // KeepsSlots reports whether the queue holds back a job only to keep slots free. A standby could start that job.
 func (q *Queue) KeepsSlots() bool { return q.spare.holding }
 
+// HasKeptJob reports whether a standby would get a job now that the queue holds back from others to keep slots free.
+func (q *Queue) HasKeptJob(now time.Time) bool {
+	if q.advance(now); !q.spare.holding || !q.hasCapacity() {
+		return false
+	}
+	q.spare.lifted = true
+	s, m, _ := q.choose(AcceptsShared)
+	q.spare.lifted = false
+	q.reviewSpare()
+	return m != nil && !q.backlog.AwaitsListing(s.level)
+}
+
 // keptFrom returns how many of the share's jobs wait only because slots are kept. No job gives way for those. If a freed
 // slot would be kept too, that is all of them.
 func (q *Queue) keptFrom(s *share) int {

@@ -14,6 +14,11 @@ type Report struct {
 	Slots int `json:"n,omitempty"`
 	// Unknown is true if a worker has not declared its slots.
 	Unknown bool `json:"unknown,omitempty"`
+	// Exempt is set with Unknown. It says that the agent marks its takes for such workers like a standby's, so that no rule
+	// holds them back. An agent of 1.4.0 does not.
+	Exempt bool `json:"exempt,omitempty"`
+	// Undeclared is the part of Slots that the running jobs of such workers hold.
+	Undeclared int `json:"undeclared,omitempty"`
 	// Standby is true if further workers take an occasional job. Their slots are not counted.
 	Standby bool `json:"standby,omitempty"`
 	// Others describes the jobs of other queues that the same workers run.
@@ -38,15 +43,21 @@ func (q OtherQueues) plus(o OtherQueues, sign int) OtherQueues {
 
 // Add returns the sum of two reports.
 func (r Report) Add(o Report) Report {
-	return Report{r.Slots + o.Slots, r.Unknown || o.Unknown, r.Standby || o.Standby, r.Others.plus(o.Others, 1)}
+	return Report{
+		Slots: r.Slots + o.Slots, Undeclared: r.Undeclared + o.Undeclared, Others: r.Others.plus(o.Others, 1),
+		Unknown: r.Unknown || o.Unknown, Exempt: r.Exempt || o.Exempt, Standby: r.Standby || o.Standby,
+	}
 }
 
 // Fleet counts the free slots of all agents. It counts them for each agent, so the jobs of an agent that drains or has
 // died neither use nor free another agent's slots. The zero value has no agents.
 type Fleet struct {
-	agents        map[string]*agent // by incarnation id
-	free, unknown int               // sums over the agents
-	others        OtherQueues       // also a sum
+	agents map[string]*agent // by incarnation id
+	// The rest are sums over the agents.
+	free, declared int // slots
+	others         OtherQueues
+	unknown        int // the agents with a worker that declares no slots
+	unexempt       int // those among them that do not mark their takes for it
 }
 
 type agent struct {
@@ -59,8 +70,12 @@ type agent struct {
 func (f *Fleet) count(a *agent, sign int) {
 	f.free += sign * max(a.Slots-a.running, 0)
 	f.others = f.others.plus(a.Others, sign)
+	f.declared += sign * max(a.Slots-a.Undeclared, 0)
 	if a.Unknown {
 		f.unknown += sign
+	}
+	if a.Unknown && !a.Exempt {
+		f.unexempt += sign
 	}
 }
 
@@ -102,5 +117,6 @@ func (f *Fleet) Free() int { return f.free }
 // Others returns how many of the workers' slots the jobs of other queues hold.
 func (f *Fleet) Others() OtherQueues { return f.others }
 
-// IsKnown reports whether every agent that has reported knows its slots.
-func (f *Fleet) IsKnown() bool { return f.unknown == 0 }
+// IsKnown reports whether the rules can apply. Beside a worker that has not declared its slots, they need some declared slots,
+// and must be unable to hold that worker back.
+func (f *Fleet) IsKnown() bool { return f.unknown == 0 || f.unexempt == 0 && f.declared > 0 }

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/nats-io/nats.go"
+
 	"github.com/fairlead/fairlead/internal/core/journal"
 	"github.com/fairlead/fairlead/internal/core/queue"
 	"github.com/fairlead/fairlead/internal/leader"
@@ -61,7 +63,7 @@ func TestEachFieldArrivesAlone(t *testing.T) {
 		return *sendRequest(t, &leader.Request{Take: &take}).Take
 	}, "Park", "TopUp", "Standby") // the member copies them into fields of the request
 	checkEachField(t, func(taken queue.Taken) queue.Taken {
-		taken.Message = new(queue.Message)
+		taken.Message = &queue.Message{Content: new(nats.Msg)}
 		parts, err := readPacket(appendAnswer(nil, 1, &leader.Answer{Taken: []queue.Taken{taken}}, usual), readAnswer)
 		if err != nil {
 			t.Fatal(err)
