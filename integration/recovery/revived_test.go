@@ -41,13 +41,13 @@ func TestARevivedJobNeverRuns(t *testing.T) {
 		deadLetters string
 	}{
 		{"at once", 15 * time.Second, "[acked]"},
-		{"below the floor", 3 * time.Minute, "[acked cancelled]"},
+		{"below the floor", 9 * time.Minute, "[acked cancelled]"},
 	} {
 		harness.RunVirtually(t, c.name, func(t *testing.T) {
 			server := harness.StartNATS(t)
 			settings := harness.Settings{ID: "a", NATS: server.URL, YAML: revivalQueues}
 			a := harness.StartAgent(t, settings)
-			for id, delay := range map[string]string{"acked": "40s", "cancelled": "40s", "cancelled early": "6m", "kept": "6m"} {
+			for id, delay := range map[string]string{"acked": "40s", "cancelled": "40s", "cancelled early": "12m", "kept": "12m"} {
 				a.Submit(id, api.HeaderDelay, delay)
 			}
 			a.Publish("q", "erased", api.HeaderKey, "gone", api.HeaderDelay, "40s")
@@ -63,7 +63,7 @@ func TestARevivedJobNeverRuns(t *testing.T) {
 			a.Stop()
 			revive()
 			a = harness.StartAgent(t, settings)
-			time.Sleep(6 * time.Minute)
+			time.Sleep(12 * time.Minute)
 
 			harness.Equal(t, "the job that runs", a.RunNext(api.Settlement{Result: api.Ack}).ID, "kept")
 			harness.WantText(t, a.MustRun("dead", "retry", "q", "--all"), `"retried":0`)
@@ -94,9 +94,37 @@ func TestWithoutDeadLettersASuspectedJobRuns(t *testing.T) {
 			a = harness.StartAgent(t, settings)
 			time.Sleep(40 * time.Second)
 			a.RunNext(api.Settlement{Result: api.Ack})
-			time.Sleep(3 * time.Minute)
+			time.Sleep(9 * time.Minute)
 			a.Stop()
 			revive()
 		}
 	})
+}
+
+func TestAStalledWriteOfADelayedJobRuns(t *testing.T) {
+	for _, stall := range []time.Duration{85 * time.Second, 6 * time.Minute} {
+		harness.RunVirtually(t, stall.String(), func(t *testing.T) {
+			server := harness.StartNATS(t)
+			link, yaml := server.Link(t), "queues: [{name: q}]"
+			leader := harness.StartAgent(t, harness.Settings{ID: "a", NATS: server.URL, YAML: yaml})
+			leader.Submit("first")
+			leader.RunNext(api.Settlement{Result: api.Ack})
+			distant := harness.StartAgent(t, harness.Settings{ID: "b", NATS: link.URL, YAML: yaml})
+			distant.Publish("q", "in time", api.HeaderDelay, "2s")
+			link.Set(harness.LinkState{ToServer: true})
+			_, failure := distant.TryPublish("q", "stalled", api.HeaderDelay, "1s")
+			harness.Equal(t, "the publish got no answer", failure != nil, true)
+			began := time.Now()
+			leader.RunNext(api.Settlement{Result: api.Ack}) // the floor rises only to pass a job that has left
+			leader.Publish("q", "later", api.HeaderDelay, "1s")
+			time.Sleep(2 * time.Second)
+			leader.RunNext(api.Settlement{Result: api.Ack})
+			time.Sleep(stall - time.Since(began) - 10*time.Second)
+			link.Set(harness.LinkState{})
+			time.Sleep(time.Minute)
+
+			harness.Equal(t, "the dead letters", leader.Queue("q").Dead, 0)
+			harness.Equal(t, "the job that runs", *leader.App("q").Hold(1)[0].Data, "stalled")
+		})
+	}
 }

@@ -36,5 +36,6 @@
 //     deduplication can refuse it, and only if an earlier copy was stored. A mover must also call [Table.Enter]
 //     before it resends a copy, or the table does not expect a second one.
 //   - Above the floor, the table remembers only the latest [MaxGone] jobs that were removed early, and as many that were
-//     due. A due job that cannot enter its queue holds the floor back.
+//     due. So the guard weakens if more than MaxGone jobs fall due within [FloorMargin]. A due job that cannot enter its
+//     queue holds the floor back.
 package delayed

@@ -10,8 +10,11 @@ import (
 )
 
 const (
-	// FloorMargin is how far the floor stays behind the server's clock, for publishes that are still on their way.
-	FloorMargin = time.Minute
+	// FloorMargin is how far the floor stays behind the server's clock, for publishes that are still on their way. It covers
+	// the six minutes that a write may take.
+	FloorMargin = 7 * time.Minute
+	// minFloorAge is how close the server's clock may come to the floor before it counts as having gone back.
+	minFloorAge = 30 * time.Second
 	// MaxGone limits the removed jobs above the floor that the table remembers, in each of its two lists.
 	MaxGone = 1 << 14
 	// GoneBytes is about what each of them takes in a snapshot.
@@ -67,7 +70,7 @@ func (t *Table) noteGone(handle, why string) {
 // clock has gone back. Call it before [Table.Revival] and [Table.WantsFloor].
 func (t *Table) CheckStream(s Stream) {
 	floor, ok := t.state.Delayed[journal.FloorEntry]
-	if ok && (floor.Published != journal.InstantOf(s.Created) || journal.InstantOf(s.Now) < floor.At.Add(FloorMargin/2)) {
+	if ok && (floor.Published != journal.InstantOf(s.Created) || journal.InstantOf(s.Now) < floor.At.Add(minFloorAge)) {
 		t.owner.Decide(journal.Op{Kind: journal.Delay, Line: journal.FloorEntry})
 	}
 }
