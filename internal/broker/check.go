@@ -151,13 +151,19 @@ func (j *publishOp) checkRoom(ctx context.Context, m *nats.Msg, p *Prospect) err
 	size, pending := overhead+int64(p.Size), p.Pending.WithOverhead(overhead)
 	store := info.Store().After(pending)
 	full := func(reason string) error { return &wire.FullError{Reason: reason} }
-	switch share := j.shareLimit(); {
-	case store.Limit.Bytes > 0 && size > store.Limit.Bytes:
+	if store.Limit.Bytes > 0 && size > store.Limit.Bytes {
 		return full(wire.FullBytes)
-	case limits.Overflow == config.OverflowRing:
+	}
+	if limits.Overflow == config.OverflowRing {
 		return nil
-	case share != 0 && store.IsCrowded() && j.isAtShare(ctx, share, pending):
-		return full(wire.FullShare)
+	}
+	share := j.shareLimit()
+	if share != 0 && store.IsCrowded() {
+		if refusal := j.publisher.Meter.RefusalAfter(ctx, j.token, pending, share); refusal != nil {
+			return refusal
+		}
+	}
+	switch {
 	case filter != "" && int64(info.State.Subjects[filter])+pending.Own.Count >= int64(limits.MaxMessagesPerKey):
 		return full(wire.FullKey)
 	case store.Free().Count == 0:
@@ -166,11 +172,4 @@ func (j *publishOp) checkRoom(ctx context.Context, m *nats.Msg, p *Prospect) err
 		return full(wire.FullBytes)
 	}
 	return nil
-}
-
-// isAtShare reports whether the tenant's pressure reaches the limit once the pending jobs are stored. As for a write, a
-// failed count admits the job.
-func (j *publishOp) isAtShare(ctx context.Context, limit storage.Pressure, pending storage.Pending) bool {
-	pressure, err := j.publisher.Meter.PressureAfter(ctx, j.token, pending)
-	return err == nil && pressure >= limit
 }

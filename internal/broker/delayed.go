@@ -176,6 +176,7 @@ func (c *Client) askDecision(ctx context.Context, name string, d leader.Delays) 
 // leader, and wakes the callers that are waiting for a job so that they ask the new leader. NewLeader does not block.
 func (c *Client) NewLeader(name string) {
 	c.leaderless.Delete(name)
+	c.publisherOf(name).Meter.SetWholeCount(false)
 	c.Jobs.Wake(name)
 }
 

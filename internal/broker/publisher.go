@@ -124,12 +124,15 @@ type leaderAdapter struct {
 
 // MakeRoom asks the queue's leader to free the requested capacity, and calls done with the outcome. It does not block.
 func (r leaderAdapter) MakeRoom(s lanes.CapacityRequest, done func(lanes.CapacityResult)) {
-	need := queue.Newcomer{Line: s.Subject, Messages: s.Messages, Bytes: s.Bytes, SameLine: s.SameSubject, SameKey: s.SameTenant}
+	need := queue.Newcomer{Line: s.Subject, Messages: s.Messages, Bytes: s.Bytes, SameLine: s.SameSubject, SameKey: s.SameTenant, Lines: s.Subjects}
 	r.c.Room(r.queue, leader.Room{Newcomer: need, Evict: s.Evict}, func(a *leader.Answer) {
+		if a != nil {
+			r.c.publisherOf(r.queue).Meter.SetWholeCount(a.WholeRing)
+		}
 		switch {
 		case a == nil:
 			done(lanes.NoAnswer)
-		case a.Refused == "":
+		case a.Refused == "", a.WholeRing && s.Subject == "": // a share that has asked for this cleanup may not apply
 			done(lanes.Freed)
 		case a.Refused == leader.LowerThanAll:
 			done(lanes.LowerThanAll)

@@ -240,6 +240,9 @@ func (j *publishOp) send(m *nats.Msg, then func(writeResult)) {
 	default:
 		rules := rulesOf(j.queue)
 		rules.Share = limit
+		if meter := j.publisher.Meter; meter.HasWholeCount() && !storage.HoldsWholeRing(j.queue) { // the definition has changed
+			meter.SetWholeCount(false)
+		}
 		rules.Terms.More, j.More = j.More, false // a retry is not followed by another publish
 		j.ticket.Store(m, rules, func(ack wire.PubAck, err error) {
 			if ack.Duplicate || errors.Is(err, wire.ErrNobody) {

@@ -86,6 +86,9 @@ func (s *Shares) Holdings(ctx context.Context, q *config.Queue, key string) (all
 			continue
 		}
 		if h, err := s.meters[store].Holding(ctx, store, token); err == nil {
+			if store == api.StoreJobs && storage.HoldsWholeRing(q) {
+				h.AtShare = storage.Store{Used: h.Used, Limit: h.Limit}.WithoutCount().PressureOf(h.Held) >= storage.AtShare
+			}
 			all = append(all, h)
 		} else if !errors.Is(err, wire.ErrStreamMissing) {
 			return nil, err
@@ -141,9 +144,12 @@ func (c *Client) admitEvent(m *nats.Msg, token string, p *Publication, subscribe
 		}
 		if !ok {
 			c.counters.Refused.Add(q.Name, wire.FullShare)
-			return permits, &api.Error{Code: api.CodeQueueFull, Reason: api.ReasonShare, Message: fmt.Sprintf(
-				"this tenant holds its share of the storage of queue %s, which subscribes to the topic. No queue got the event. "+
-					"Emit it again when some of the tenant's jobs have ended, or raise that queue's limits", q.Name)}
+			message := fmt.Sprintf("this tenant holds its share of the storage of queue %s, which subscribes to the topic. No queue got the event. "+
+				"Emit it again when some of the tenant's jobs have ended, or raise that queue's limits", q.Name)
+			if meter.IsByCount(token, limit) {
+				message += ". " + wire.CountShareAdvice
+			}
+			return permits, &api.Error{Code: api.CodeQueueFull, Reason: api.ReasonShare, Message: message}
 		}
 		permits = append(permits, permit)
 	}

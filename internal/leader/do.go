@@ -79,7 +79,7 @@ func (l *leader) handleRoom(room Room, reply func(*Answer)) {
 	case l.q.HasUpperListing(): // after the listing, the request would evict jobs for a publisher that has given up
 		reply(l.stampAnswer(Answer{State: Wait}))
 	case l.cleaning: // the running cleanup is about to free capacity
-		l.afterCleanup = append(l.afterCleanup, func() { reply(l.stampAnswer(Answer{})) })
+		l.afterCleanup = append(l.afterCleanup, func() { reply(l.roomAnswer("")) })
 	default:
 		l.capacityRequests = append(l.capacityRequests, &capacityRequest{Room: room, reply: reply})
 		l.freeCapacity()

@@ -5,6 +5,7 @@ import (
 
 	"github.com/fairlead/fairlead/internal/core/journal"
 	"github.com/fairlead/fairlead/internal/core/queue"
+	"github.com/fairlead/fairlead/internal/core/storage"
 )
 
 // Room is a publisher's request for free capacity, after the queue has refused its message because of a limit.
@@ -22,6 +23,11 @@ const (
 	Full         Refusal = "full"
 	LowerThanAll Refusal = "lower_than_all"
 )
+
+// roomAnswer returns the answer to a [Room] request. why is "" if capacity may have been freed.
+func (l *leader) roomAnswer(why Refusal) *Answer {
+	return l.stampAnswer(Answer{Refused: why, WholeRing: storage.HoldsWholeRing(l.q.Definition())})
+}
 
 // evictor holds the leader's state for freeing capacity for publishers whose messages exceeded a queue limit.
 type evictor struct {
@@ -46,7 +52,7 @@ func (l *leader) freeCapacity() {
 			requests := l.capacityRequests
 			l.capacityRequests = nil
 			for _, r := range requests {
-				l.afterCleanup = append(l.afterCleanup, func() { r.reply(l.stampAnswer(Answer{})) })
+				l.afterCleanup = append(l.afterCleanup, func() { r.reply(l.roomAnswer("")) })
 			}
 			l.startCleanup(true)
 			return
@@ -54,7 +60,7 @@ func (l *leader) freeCapacity() {
 		r := l.capacityRequests[0]
 		refused := func(why Refusal) {
 			l.capacityRequests = l.capacityRequests[1:]
-			r.reply(l.stampAnswer(Answer{Refused: why}))
+			r.reply(l.roomAnswer(why))
 		}
 		if !r.Evict {
 			refused(Full)
@@ -125,7 +131,7 @@ func (l *leader) evict(victims []*queue.Message, reply func(*Answer)) {
 	l.commit(nil)
 	l.whenFinished(&finishWaiter{seqs: seqs, then: func() {
 		l.evicting = false
-		l.afterCleanup = append(l.afterCleanup, func() { reply(l.stampAnswer(Answer{})) })
+		l.afterCleanup = append(l.afterCleanup, func() { reply(l.roomAnswer("")) })
 		l.startCleanup(true)
 	}})
 }

@@ -310,6 +310,8 @@ type Answer struct {
 	Succeed   bool          `json:"succeed,omitempty"`  // to a heartbeat: the leader has resigned, and this member should campaign
 	Parked    time.Duration `json:"parked,omitempty"`   // to a take: how long it was parked
 	Dormant   bool          `json:"dormant,omitempty"`  // to a heartbeat: the queue has long been empty, so skip the next one
+	// WholeRing is set in the answer to Do.Room; see [storage.HoldsWholeRing]. A leader of 1.4.0 never sets it.
+	WholeRing bool `json:"whole_ring,omitempty"`
 	// Doubtful is set in the answer to a take: the percentage of the queue's running jobs that may never end.
 	Doubtful int `json:"doubtful,omitempty"`
 	// Lasting is set like Doubtful; see [queue.Queue.LastingPercent].

@@ -34,6 +34,9 @@ type CapacityRequest struct {
 	SameSubject     bool   // only removing messages on that subject helps
 	SameTenant      bool   // removing any messages of that subject's tenant helps; SameSubject is set too
 	Evict           bool   // waiting jobs may be evicted
+	// Subjects has the subject of each write, if there are several and tenants share the stream. The leader may then make
+	// room for only the first few.
+	Subjects []string
 }
 
 // CapacityResult is the leader's answer to a [CapacityRequest]. It says whether the leader has freed capacity in the queue.
@@ -173,8 +176,11 @@ func (p *Path) subjectOf(w *write) string { return strings.TrimPrefix(w.msg.Subj
 // wait list.
 func (p *Path) admit(list *waitList, batch []*write) {
 	began, cleaned := time.Now(), false
-	for range maxAttempts {
-		batch = p.sendAll(batch)
+	for attempts := 0; attempts < maxAttempts; attempts++ {
+		waiting := len(batch)
+		if batch = p.sendAll(batch); len(batch) < waiting {
+			attempts = 0
+		}
 		if list == &p.shared {
 			batch = p.moveToTenantLists(batch)
 		}
@@ -184,8 +190,12 @@ func (p *Path) admit(list *waitList, batch []*write) {
 		// A working queue always has finished jobs, so a tenant at its share gets only one cleanup.
 		atShare := !slices.ContainsFunc(batch, func(w *write) bool { return w.full.Reason != wire.FullShare })
 		if atShare && !cleaned {
-			cleaned = true
-			if p.AskLeader(CapacityRequest{}) != Full {
+			answer := p.AskLeader(CapacityRequest{})
+			// A ring must not evict for a share before its leader has said whether that share applies.
+			if cleaned = answer != NoAnswer || !batch[0].rules.Evict || time.Since(began) >= leaderTimeout; !cleaned {
+				time.Sleep(retryPause)
+			}
+			if answer != Full {
 				continue
 			}
 		}
@@ -196,7 +206,7 @@ func (p *Path) admit(list *waitList, batch []*write) {
 			p.requeueSingly(list, batch)
 			return
 		}
-		switch room := p.requestCapacity(batch[0], len(batch)); {
+		switch room := p.requestCapacity(batch); {
 		case room == Freed:
 		case room == NoAnswer && time.Since(began) < leaderTimeout:
 			// Perhaps only the answer was lost. Retry the writes before asking again, so that no further jobs are
@@ -260,10 +270,16 @@ func (p *Path) requeueSingly(list *waitList, batch []*write) {
 	list.writes = slices.Concat(batch, list.writes)
 }
 
-// requestCapacity asks the leader to free capacity for a batch of n refused writes, of which the given write is the
-// first. It returns the leader's answer, or NoAnswer after leaderTimeout.
-func (p *Path) requestCapacity(first *write, n int) CapacityResult {
-	s := CapacityRequest{Subject: p.subjectOf(first), Messages: n, Evict: first.rules.Evict}
+// requestCapacity asks the leader to free capacity for a batch of refused writes. It returns the leader's answer, or
+// NoAnswer after leaderTimeout.
+func (p *Path) requestCapacity(batch []*write) CapacityResult {
+	first := batch[0]
+	s := CapacityRequest{Subject: p.subjectOf(first), Messages: len(batch), Evict: first.rules.Evict}
+	if len(batch) > 1 && s.Evict && first.rules.Share != 0 {
+		for _, w := range batch {
+			s.Subjects = append(s.Subjects, p.subjectOf(w))
+		}
+	}
 	switch first.full.Reason {
 	case wire.FullBytes:
 		s.Messages, s.Bytes = 0, int(first.size())

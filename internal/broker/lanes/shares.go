@@ -42,7 +42,7 @@ func (p *Path) isWithinShare(w *write) (ok bool) {
 		return true
 	}
 	w.permit.Done()
-	w.full = &wire.FullError{Reason: reason}
+	w.full = &wire.FullError{Reason: reason, ByCount: reason == wire.FullShare && p.Meter.IsByCount(w.ticket.lane, w.rules.Share)}
 	return false
 }
 

@@ -20,6 +20,8 @@ type Newcomer struct {
 	SameLine bool   `json:"same_line,omitempty"`
 	// SameKey widens SameLine to all levels of the tenant, and accepts fewer jobs than Messages.
 	SameKey bool `json:"same_key,omitempty"`
+	// Lines has the subject of each message, if there are several. A leader may make room for only the first few.
+	Lines []string `json:"lines,omitempty"`
 }
 
 // Verdict is the result of searching for jobs to evict from a full queue.
@@ -37,6 +39,8 @@ const (
 // Evictable chooses the jobs to evict so that the new message n fits. It chooses the oldest waiting jobs of the lowest
 // level, and never a job with a higher priority than n. A job that waits for a retry is a candidate too, even during
 // its backoff, but one whose pause protects it is not. Evictable only chooses the jobs; the caller evicts them.
+//
+// If tenants share the queue's storage, ring.go has the rule for max_messages.
 func (q *Queue) Evictable(now time.Time, n Newcomer) ([]*Message, Verdict) {
 	finished := q.state.Remains.Len()
 	if q.Due(now); q.state.Remains.Len() > finished {
@@ -44,21 +48,7 @@ func (q *Queue) Evictable(now time.Time, n Newcomer) ([]*Message, Verdict) {
 		return nil, Freed
 	}
 	q.rereads.victims = nil
-	e := eviction{Newcomer: n, level: AddressOf(&q.def, n.Line).Level}
-	if n.SameLine {
-		q.unpool(AddressOf(&q.def, n.Line).Key)
-	}
-	verdict := AllInHand
-	for level := q.def.Levels - 1; level >= 0 && verdict == AllInHand; level-- {
-		for _, only := range q.evictableLines(level, &e) {
-			if verdict == AllInHand {
-				verdict = q.evictAt(level, only, &e)
-			}
-		}
-	}
-	if n.SameKey && verdict != Unread && len(e.victims) > 0 {
-		verdict = Victims
-	}
+	victims, verdict := q.chooseVictims(n)
 	if len(q.rereads.victims) > 0 { // the sizes of unread messages are only estimates
 		verdict = Unread
 	}
@@ -68,20 +58,50 @@ func (q *Queue) Evictable(now time.Time, n Newcomer) ([]*Message, Verdict) {
 	if verdict != Victims {
 		return nil, verdict
 	}
+	return victims, verdict
+}
+
+func (q *Queue) chooseVictims(n Newcomer) ([]*Message, Verdict) {
+	if q.def.FairShare.Storage && q.def.Limits.MaxMessages > 0 && !n.SameLine && n.Bytes == 0 {
+		return q.evictShared(n)
+	}
+	at := AddressOf(&q.def, n.Line)
+	if n.SameLine {
+		q.unpool(at.Key)
+	}
+	e := eviction{Newcomer: n, key: at.Key, level: at.Level}
+	verdict := q.searchVictims(&e)
+	if n.SameKey && verdict != Unread && len(e.victims) > 0 {
+		verdict = Victims
+	}
 	return e.victims, verdict
+}
+
+// searchVictims adds jobs to e.victims, from the lowest level upwards.
+func (q *Queue) searchVictims(e *eviction) Verdict {
+	verdict := AllInHand
+	for level := q.def.Levels - 1; level >= 0 && verdict == AllInHand; level-- {
+		for _, only := range q.evictableLines(level, e) {
+			if verdict == AllInHand {
+				verdict = q.evictAt(level, only, e)
+			}
+		}
+	}
+	return verdict
 }
 
 // eviction is the state of one search for jobs to evict.
 type eviction struct {
 	Newcomer
-	level      int // the level of the new message
+	key        string // with SameKey, the tenant whose jobs are evicted
+	level      int    // the highest level that may lose a job
 	victims    []*Message
 	freedBytes int // the total size of victims
 }
 
 // evictableLines returns the subjects of a level from which jobs may be evicted. A nil element stands for all of them.
 func (q *Queue) evictableLines(level int, e *eviction) []*backlog.Subject {
-	switch own, s := q.backlog.Subject(e.Line), q.shares[shareKey{level, AddressOf(&q.def, e.Line).Key}]; {
+	switch own, s := q.backlog.Subject(e.Line), q.shares[shareKey{level, e.key}]; {
 	case !e.SameLine:
 		return []*backlog.Subject{nil}
 	case e.SameKey && q.keyed && s != nil:

@@ -15,6 +15,7 @@ import (
 	"math"
 
 	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/config"
 )
 
 // Pressure is how many times a tenant holds what is free, rounded down.
@@ -38,6 +39,12 @@ func PublishLimit(shared, continuesWork bool) Pressure {
 		return Exhausted
 	}
 	return AtShare
+}
+
+// HoldsWholeRing reports whether one tenant may use all of the queue's max_messages, because the leader takes the room back by
+// evicting. It evicts nothing for the jobs that NATS copies into a queue, so such a queue keeps its shares.
+func HoldsWholeRing(q *config.Queue) bool {
+	return q.FairShare.Storage && q.Limits.Overflow == config.OverflowRing && q.Limits.MaxMessages > 0 && len(q.Subscribe)+len(q.Sources) == 0
 }
 
 // A handler's first publishes are follow-ups, which continue its work. So does a modest fan-out; see
@@ -126,6 +133,12 @@ func (s Store) PressureOf(held api.Amount) Pressure {
 	}
 	free := s.Free()
 	return Pressure(max(ratio(held.Count, s.Used.Count, free.Count), ratio(held.Bytes, s.Used.Bytes, free.Bytes), 0))
+}
+
+// WithoutCount returns the store without its limit on the number of messages.
+func (s Store) WithoutCount() Store {
+	s.Limit.Count = 0
+	return s
 }
 
 // IsSmall reports whether the given amount is under 1 % of the store. A tenant that holds so little has not filled the

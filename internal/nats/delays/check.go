@@ -40,11 +40,8 @@ func (l Limited) Check(ctx context.Context, q *config.Queue, m *nats.Msg, payloa
 
 // checkTenant is the part of [Limited.Check] that concerns the tenant's own limits. store includes the pending jobs.
 func (l Limited) checkTenant(ctx context.Context, q *config.Queue, job names.Delayed, store storage.Store, pending storage.Pending) error {
-	if l.limit != 0 && store.IsCrowded() {
-		// As for a write, a failed count admits the job.
-		if pressure, err := l.delays.Meter(q.Name).PressureAfter(ctx, job.Token, pending); err == nil && pressure >= l.limit {
-			return &FullError{Limit: wire.FullShare}
-		}
+	if l.limit != 0 && store.IsCrowded() && l.delays.Meter(q.Name).RefusalAfter(ctx, job.Token, pending, l.limit) != nil {
+		return &FullError{Limit: wire.FullShare}
 	}
 	limit := q.Limits.MaxDelayedPerKey
 	if limit == 0 || store.Used.Count < limit {

@@ -117,6 +117,9 @@ func (m *Meter) pressureOf(held api.Amount, in storage.Store) storage.Pressure {
 
 // applyLocked takes the size of credits from a view, to whose use it first adds the copies that have yet to arrive.
 func (m *Meter) applyLocked(v *view, agents int) {
+	if m.wholeCount.Load() {
+		v.Store = v.WithoutCount()
+	}
 	awaited := m.copies.update(v.last)
 	add(&v.Used, awaited.Count, awaited.Bytes)
 	m.store = v.Store
@@ -166,6 +169,7 @@ func (m *Meter) count(token string, t *tenant) {
 	count, before := v.count+t.awaitedCopies, t.pressure
 	held := api.Amount{Count: count, Bytes: t.sizes.Estimate(count, v.Store)}
 	t.pressure, t.excess = m.pressureOf(held, v.Store), v.Excess(held)
+	t.byBytes = m.pressureOf(held, v.WithoutCount())
 	if t.counted = nil; t.pressure > 0 {
 		t.counted, t.countTook = &v, min(time.Since(began), lookLife/2)
 	}
@@ -191,10 +195,14 @@ func (m *Meter) Holding(ctx context.Context, name api.Store, token string) (api.
 	return h, err
 }
 
-// PressureAfter asks NATS what the tenant holds, and returns its pressure once the pending jobs are stored. It grants and
-// refuses nothing. Errors wrap those of package wire.
-func (m *Meter) PressureAfter(ctx context.Context, token string, pending storage.Pending) (storage.Pressure, error) {
+// RefusalAfter asks NATS what the tenant holds. It returns the error of a write if the tenant's pressure reaches the limit once
+// the pending jobs are stored, and otherwise nil. As for a write, a failed count admits the job.
+func (m *Meter) RefusalAfter(ctx context.Context, token string, pending storage.Pending, limit storage.Pressure) *wire.FullError {
 	h, err := m.Holding(ctx, "", token)
 	add(&h.Held, pending.Own.Count, pending.Own.Bytes)
-	return m.pressureOf(h.Held, storage.Store{Used: h.Used, Limit: h.Limit}.After(pending)), err
+	store := storage.Store{Used: h.Used, Limit: h.Limit}.After(pending)
+	if err != nil || m.pressureOf(h.Held, store) < limit {
+		return nil
+	}
+	return &wire.FullError{Reason: wire.FullShare, ByCount: m.pressureOf(h.Held, store.WithoutCount()) < limit}
 }

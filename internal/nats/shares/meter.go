@@ -5,6 +5,7 @@ import (
 	"maps"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
@@ -47,6 +48,8 @@ type Stream struct {
 type Meter struct {
 	stream Stream
 	looks  chan struct{} // a semaphore
+	// wholeCount is true while one tenant may use the stream's whole limit on messages. Its bytes are shared in any case.
+	wholeCount atomic.Bool
 
 	mu              sync.Mutex
 	crowded         bool
@@ -75,6 +78,7 @@ type tenant struct {
 	counting      chan struct{} // closed when the running count ends; nil if there is none
 	excess        int64
 	pressure      storage.Pressure
+	byBytes       storage.Pressure // what the pressure would be without a limit on messages
 }
 
 // New returns a meter that has not looked at its stream yet.
@@ -222,6 +226,33 @@ func (m *Meter) Expire(token string) {
 		m.awaitLocked(t.counting)
 	}
 	t.countedAt = time.Time{}
+}
+
+// HasWholeCount reports whether one tenant may use the stream's whole limit on messages.
+func (m *Meter) HasWholeCount() bool { return m.wholeCount.Load() }
+
+// SetWholeCount says whether one tenant may use the stream's whole limit on messages. A change ends all credits.
+func (m *Meter) SetWholeCount(whole bool) {
+	if m.wholeCount.Swap(whole) == whole {
+		return
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.common, m.lookedAt = api.Amount{}, time.Time{}
+	for _, tenants := range []map[string]*tenant{m.recent, m.earlier} {
+		for _, t := range tenants {
+			t.countedAt = time.Time{}
+		}
+	}
+}
+
+// IsByCount reports whether only the stream's limit on messages had brought the tenant to the given pressure, when it was last
+// counted.
+func (m *Meter) IsByCount(token string, limit storage.Pressure) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	t := m.tenantLocked(token)
+	return t.pressure >= limit && t.byBytes < limit
 }
 
 // Excess returns how many messages the tenant had to lose to be below its share, when it was last counted.

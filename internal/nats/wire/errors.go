@@ -99,7 +99,12 @@ func (e *RefusedError) isStoreFull() bool {
 // FullError says which limit refused a message. It wraps [ErrQueueFull].
 type FullError struct {
 	Reason string // max_messages | max_bytes | max_messages_per_key | lower_than_all | share
+	// ByCount is true for a share that is one of max_messages, and not of the bytes.
+	ByCount bool
 }
+
+// CountShareAdvice explains a refusal with [FullError.ByCount].
+const CountShareAdvice = "A tenant gets about half of max_messages, and fair_share: {storage: false} gives it all"
 
 // The values of [FullError.Reason].
 const (

@@ -24,6 +24,9 @@ func Publish(queue string, err error) error {
 		if errors.As(err, new(*delays.FullError)) {
 			what, advice = "delayed jobs", "are due, or raise storage.delayed_bytes"
 		}
+		if full.ByCount {
+			advice += ". " + wire.CountShareAdvice
+		}
 		return &api.Error{Code: api.CodeQueueFull, Reason: full.Reason, Message: fmt.Sprintf(
 			"this tenant holds its share of the storage for %s in queue %s (fair_share.storage). Publish again when some of its jobs %s", what, queue, advice)}
 	case isFull && errors.As(err, new(*delays.FullError)):
