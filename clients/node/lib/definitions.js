@@ -15,6 +15,7 @@ const { outboxRow } = require('./rows.js');
 const { schedule } = require('./schedules.js');
 const { checkSchema, validate } = require('./schemas.js');
 const { signal } = require('./signalling.js');
+const { validateStored } = require('./stored-schemas.js');
 const { refuseOptions } = require('./values.js');
 const { withCause } = require('./verdict.js');
 
@@ -144,7 +145,7 @@ function readOutput(schema, kind, job) {
   if (job.kind && job.kind !== kind) throw invalidOutput(`the job has the kind "${job.kind}", not "${kind}"`);
   if (job.outputDropped) throw invalidOutput('it was dropped, because it was too large or could not be sent');
   if (job.output === undefined) return validate(schema, null, () => invalidOutput('the job has none: check that its queue has a history'));
-  return validate(schema, job.output, invalidOutput);
+  return validateStored(schema, job.output, invalidOutput);
 }
 
 /**

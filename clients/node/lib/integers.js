@@ -42,15 +42,15 @@ function hasUnsafeNumber(value) {
 }
 
 /**
- * A reviver that returns a BigInt for an integer that a number would print with other digits.
+ * A reviver that returns a BigInt for an unsafe integer, unless it is written with a point or an exponent.
  * @type {(key: string, value: unknown, context?: { source?: string }) => unknown}
  */
 function reviveInteger(_, value, { source = '' } = {}) {
-  return typeof value === 'number' && LONG_INTEGER.test(source) && `${value}` !== source ? BigInt(source) : value;
+  return typeof value === 'number' && !Number.isSafeInteger(value) && LONG_INTEGER.test(source) ? BigInt(source) : value;
 }
 
 /**
- * Like JSON.parse, but returns a BigInt for each integer whose digits a number would change.
+ * Like JSON.parse, but returns a BigInt for each unsafe integer.
  * @type {(text: string) => any}
  */
 function parseExact(text) {

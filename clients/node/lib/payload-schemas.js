@@ -1,6 +1,6 @@
 'use strict';
 // Validation of a payload, whose integers are numbers or BigInts by their size. A schema usually takes only one of the two.
-const { fieldOf, validate } = require('./schemas.js');
+const { convertLeaves, fieldOf, insideRefused, validate } = require('./schemas.js');
 
 /** @typedef {import('../index.js').StandardSchema} Schema */
 /** @typedef {import('../index.js').SchemaIssue} Issue */
@@ -8,7 +8,7 @@ const { fieldOf, validate } = require('./schemas.js');
 
 /**
  * Like `validate`, for the value that `parse` returns. If the schema refuses an integer, it gets the integer's other type.
- * Turning a BigInt into a number changes it, so that needs `onRounding`, which is then called.
+ * Turning a BigInt into a number that prints other digits needs `onRounding`. That is called for any integer that has changed.
  * @type {(schema: Schema | undefined, parse: () => unknown, refuse: (problem: string) => Error, onRounding?: () => void) => Promise<any>}
  */
 async function validatePayload(schema, parse, refuse, onRounding) {
@@ -37,12 +37,14 @@ async function validatePayload(schema, parse, refuse, onRounding) {
 function conversions(issues, mayRound) {
   const refused = new Set(issues.map(fieldOf));
   const wantBigInt = new Set(issues.filter(({ message }) => /bigint/i.test(message)).map(fieldOf));
-  /** @type {Conversion} */
-  const byField = (integer, field) => {
-    if (typeof integer === 'bigint') return mayRound && refused.has(field) ? Number(integer) : integer;
-    return wantBigInt.has(field) ? BigInt(`${integer}`) : integer; // its text has the digits that were sent
+  const isInside = issues.length > 0 ? insideRefused(issues) : () => true;
+  /** @type {(rounds: boolean) => Conversion} */
+  const byField = (rounds) => (integer, field) => {
+    if (typeof integer === 'number') return wantBigInt.has(field) ? BigInt(`${integer}`) : integer; // its text has the digits that were sent
+    const mayBeNumber = `${Number(integer)}` === `${integer}` && isInside(field); // JSON.stringify writes a large number like this
+    return mayBeNumber || (rounds && refused.has(field)) ? Number(integer) : integer;
   };
-  return mayRound ? [byField, (integer) => Number(integer)] : [byField];
+  return mayRound ? [byField(true), (integer) => Number(integer)] : [byField(false)];
 }
 
 /**
@@ -51,18 +53,13 @@ function conversions(issues, mayRound) {
  */
 async function tryConverted(schema, value, convert) {
   let [changed, rounded] = [false, false];
-  /** @type {(part: any, field: string) => unknown} */
-  const visit = (part, field) => {
-    if (typeof part === 'bigint' || Number.isInteger(part)) {
-      const converted = convert(part, field);
-      changed ||= converted !== part;
-      rounded ||= converted !== part && typeof part === 'bigint';
-      return converted;
-    }
-    if (typeof part === 'object') for (const name of Object.keys(part ?? {})) part[name] = visit(part[name], field ? `${field}.${name}` : name);
-    return part;
-  };
-  const converted = visit(value, '');
+  const converted = convertLeaves(value, (/** @type {any} */ leaf, field) => {
+    if (typeof leaf !== 'bigint' && !Number.isInteger(leaf)) return leaf;
+    const integer = convert(leaf, field);
+    changed ||= integer !== leaf;
+    rounded ||= typeof leaf === 'bigint' && (integer < leaf || integer > leaf);
+    return integer;
+  });
   return changed ? { parsed: await validate(schema, converted, (problem) => new Error(problem)), rounded } : undefined;
 }
 

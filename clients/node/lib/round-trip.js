@@ -5,7 +5,7 @@ const { isDeepStrictEqual, types } = builtin('node:util');
 const { bare, parseExact } = require('./integers.js');
 const { encode, readable } = require('./json.js');
 const { validatePayload } = require('./payload-schemas.js');
-const { validate } = require('./schemas.js');
+const { validateStored } = require('./stored-schemas.js');
 
 /** @typedef {{ path: string[], value: unknown }} Loss */
 /** @typedef {import('../index.js').StandardSchema} Schema */
@@ -18,7 +18,7 @@ const { validate } = require('./schemas.js');
  */
 
 /** @type {Format} */
-const OUTPUT = { bareIntegers: false, parse: (json) => JSON.parse(json), read: (schema, json, refuse) => validate(schema, JSON.parse(json), refuse) };
+const OUTPUT = { bareIntegers: false, parse: (json) => JSON.parse(json), read: (schema, json, refuse) => validateStored(schema, JSON.parse(json), refuse) };
 
 /** @type {Format} */
 const PAYLOAD = { bareIntegers: true, parse: parseExact, read: (schema, json, refuse) => validatePayload(schema, () => parseExact(json), refuse) };

@@ -38,4 +38,23 @@ function checkSchema(option, schema) {
   }
 }
 
-module.exports = { checkSchema, fieldOf, validate };
+/**
+ * Returns a test whether a field is at fault, or lies inside one that is. A union reports only its own field, not those of its members.
+ * @type {(issues: Issue[]) => (field: string) => boolean}
+ */
+function insideRefused(issues) {
+  const refused = new Set(issues.map(fieldOf));
+  return (field) => refused.has('') || field.split('.').some((_, index, path) => refused.has(path.slice(0, index + 1).join('.')));
+}
+
+/**
+ * Replaces the numbers, BigInts, strings and booleans of decoded JSON in place, and returns the result.
+ * @type {(part: any, convert: (leaf: unknown, field: string) => unknown, field?: string) => unknown}
+ */
+function convertLeaves(part, convert, field = '') {
+  if (typeof part !== 'object') return convert(part, field);
+  for (const name of Object.keys(part ?? {})) part[name] = convertLeaves(part[name], convert, field ? `${field}.${name}` : name);
+  return part;
+}
+
+module.exports = { checkSchema, convertLeaves, fieldOf, insideRefused, validate };

@@ -5,6 +5,7 @@ import { defineJob, job, outboxRow, publish, publishBatch } from 'fairlead';
 import { FakeAgent, message } from 'fairlead/testing';
 
 const ID = 1234567890123456789n;
+const ROUND_ID = 1298765433313643800n; // the nearest number prints these digits, but is another integer
 
 let agent;
 beforeEach(async () => { agent = await new FakeAgent({ maxAttempts: 1 }).start(); });
@@ -29,8 +30,8 @@ async function received(definition) {
   return payloads;
 }
 
-test('an integer whose digits a number would change arrives as a BigInt', () => {
-  for (const id of [ID, -ID, 2n ** 53n + 1n, 2n ** 60n, 10n ** 21n, 10n ** 400n]) {
+test('every unsafe integer arrives as a BigInt', () => {
+  for (const id of [ID, -ID, ROUND_ID, 10n ** 18n, -(2n ** 53n), 2n ** 53n + 1n, 2n ** 60n, 10n ** 21n, 10n ** 400n]) {
     assert.equal(message(`${id}`).json(), id);
     for (let shift = 0; shift <= 17; shift++) { // the search takes samples
       const padding = 'x'.repeat(shift);
@@ -48,10 +49,11 @@ test('text beside such an integer stays text', () => {
 
 test('other numbers stay numbers', () => {
   for (const text of [
-    '1e18', '1000000000000000000', '1234567890123456800', '9007199254740991', '-9007199254740992', '1700000000000000', '0.12345678901234567890123',
+    '1e18', '9007199254740991', '-9007199254740991', '1700000000000000', '0.12345678901234567890123',
     `${ID}.0`, `${ID}e0`, `${ID}E-5`, `1e-000${ID}`, `1E+000${'0'.repeat(16)}2`, `"${ID}"`, `" ${ID} "`,
   ]) {
     assert.deepEqual(message(`[${text}]`).json(), JSON.parse(`[${text}]`));
+    assert.deepEqual(message(`[${text},${ID}]`).json(), [JSON.parse(text), ID]);
   }
   for (const text of [`[${ID}`, `{${ID}:1}`, `[0${ID}]`]) assert.throws(() => message(text).json(), SyntaxError);
 });
@@ -101,6 +103,67 @@ test('a schema that takes no BigInt gets what it got before', async (t) => {
   const doubling = defineJob('q', 'k', { input: { '~standard': { validate: ({ id }) => ({ value: id * 2 }) } } });
   await publish('q', `{"id":${ID}}`, { kind: 'k' });
   assert.deepEqual(await received(doubling), [Number(ID) * 2]);
+});
+
+/** Like `typed`, but its one issue names no field, as that of a union. */
+const union = (types) => ({
+  '~standard': { validate: (value) => (typed(types)['~standard'].validate(value).issues ? { issues: [{ message: 'Invalid input' }] } : { value }) },
+});
+
+test('a schema that takes a number still takes a large one', async (t) => {
+  const logged = t.mock.method(console, 'error', () => {});
+  for (const schema of [typed, union]) {
+    const definition = defineJob('q', 'k', { input: schema({ id: 'bigint', amount: 'number' }) });
+    for (const amount of [1e18, -(2 ** 53), 1e20]) {
+      await definition.publish({ id: ID, amount });
+      assert.ok(sent()[0].startsWith(`{"id":${ID},"amount":${amount}`));
+      assert.deepEqual((await received(definition)).map((got) => [got.id, got.amount]), [[ID, amount]]);
+    }
+  }
+  assert.equal(logged.mock.callCount(), 0);
+  const definition = defineJob('q', 'k', { input: typed({ id: 'number' }) });
+  for (const id of [ROUND_ID, 2 ** 60]) await definition.publish({ id });
+  assert.deepEqual((await received(definition)).map(({ id }) => id), [Number(ROUND_ID), 2 ** 60]);
+});
+
+test('an id that a number only prints alike is exact beside a number', async (t) => {
+  const logged = t.mock.method(console, 'error', () => {});
+  const definition = defineJob('q', 'k', { input: typed({ amount: 'number' }) });
+  await definition.publish({ id: ROUND_ID, amount: ROUND_ID });
+  assert.deepEqual(await received(definition), [{ id: ROUND_ID, amount: Number(ROUND_ID), fresh: true }]);
+  assert.match(logged.mock.calls[0].arguments.join(' '), /rounded/);
+});
+
+test("an output's schema can take a BigInt, which is stored as text", async () => {
+  for (const [schema, zip] of [[typed, '01234'], [typed, '12345'], [union, 'N1']]) {
+    const definition = defineJob('q', 'k', { output: schema({ id: 'bigint', zip: 'string' }) });
+    for (const id of [12939n, -ID]) {
+      const published = await definition.publish({});
+      await agent.work('q', definition.handle(() => ({ id, zip, fresh: true })));
+      assert.deepEqual(await definition.result(published), { id, zip, fresh: true });
+      assert.deepEqual((await job('q', published)).output, { id: `${id}`, zip, fresh: true });
+    }
+  }
+});
+
+test('an output that is no exact integer is no BigInt', async () => {
+  const definition = defineJob('q', 'k', { output: typed({ id: 'bigint' }) });
+  const resultOf = async (id) => {
+    const published = await definition.publish({});
+    await agent.work('q', (got) => { got.output = { id }; });
+    return (await definition.result(published)).id;
+  };
+  assert.equal(await resultOf(17), 17n); // as from another language
+  for (const id of [2 ** 60, 1.5, '', '0x10', '1.0']) await assert.rejects(resultOf(id), { code: 'invalid_output' });
+});
+
+test("a signal's schema can take a BigInt", async () => {
+  const definition = defineJob('q', 'k');
+  const published = await definition.publish({});
+  await definition.signal('paid', { id: ID }, published);
+  let got;
+  await agent.work('q', async (waiting) => { got = await waiting.waitFor('paid', { timeout: '1h', schema: typed({ id: 'bigint' }) }); });
+  assert.equal(got?.id, ID);
 });
 
 test('only the integers that a schema refuses are rounded, with a warning', async (t) => {
