@@ -112,12 +112,23 @@ function refused(socketPath, status, body) {
   }
 }
 
+/**
+ * Returns the error for a process that Node's permission model keeps from all sockets, or nothing.
+ * @type {(cause?: unknown) => FairleadError | undefined}
+ */
+function networkDenial(cause) {
+  if (process.permission?.has('net') !== false) return undefined;
+  return new FairleadError('forbidden', "Node's permission model keeps this process from the agent's socket: start Node with --allow-net", { cause });
+}
+
 function lost(socketPath, cause) {
   if (cause instanceof FairleadError) return cause;
+  const denial = cause.code === 'ERR_ACCESS_DENIED' && networkDenial(cause);
+  if (denial) return denial;
   const [code, what] = cause.syscall !== 'connect' ? ['outcome_unknown', `the agent did not respond: ${cause.message}`]
     : cause.code === 'EACCES' ? ['forbidden', "this user may not open the socket: check listen.mode in the agent's configuration"]
       : ['no_agent', `no agent answers here (${cause.code}): start one (fairlead run --dev), or set FAIRLEAD_SOCKET to its socket`];
   return new FairleadError(code, `${socketPath}: ${what}`, { cause });
 }
 
-module.exports = { call, duration, exchange, lines, open, pathOf, pools, queuePath };
+module.exports = { call, duration, exchange, lines, networkDenial, open, pathOf, pools, queuePath };
