@@ -1,4 +1,4 @@
-"""An ordinary Celery app. The import of fairlead_client.celery and fairlead_tenant are all that Fairlead adds."""
+"""An ordinary Celery app. The call of register and fairlead_tenant are all that Fairlead adds."""
 
 # mypy: disable-error-code="import", allow-untyped-decorators
 
@@ -7,8 +7,9 @@ import time
 
 from celery import Celery
 
-import fairlead_client.celery  # noqa: F401
+import fairlead_client.celery
 
+fairlead_client.celery.register()
 app = Celery("shop", broker=os.environ["BROKER"])
 app.conf.fairlead_tenant = lambda name, args, kwargs: kwargs["account"]
 

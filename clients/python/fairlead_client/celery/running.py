@@ -94,8 +94,9 @@ def _on_postrun(task: Any, **_: Any) -> None:
         _fence.set(0)
 
 
-# Celery sends a task's retry, callbacks and chain between these signals. They are connected on import, before the pool forks.
-signals.task_prerun.connect(_on_prerun)
-signals.task_postrun.connect(_on_postrun)
-signals.worker_init.connect(_on_init)
-signals.worker_shutting_down.connect(_on_shutting_down)
+def connect_signals() -> None:
+    """Call it before the pool forks. Celery sends a task's retry, callbacks and chain between the first two signals."""
+    signals.task_prerun.connect(_on_prerun)
+    signals.task_postrun.connect(_on_postrun)
+    signals.worker_init.connect(_on_init)
+    signals.worker_shutting_down.connect(_on_shutting_down)
