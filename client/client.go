@@ -47,8 +47,9 @@ type Client struct {
 
 	publishing chan struct{} // a semaphore that limits concurrent publishes
 
-	waits  waits
-	warned sync.Map // see warnOnce
+	waits   waits
+	warned  sync.Map // see warnOnce
+	skipped skippedSteps
 
 	mu        sync.Mutex
 	idleConns []*conn // the most recently used connection is last

@@ -2,7 +2,6 @@ package client
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -139,7 +138,7 @@ func (d JobDefinition[In, Out]) draft(payload In, options Message) (Message, err
 	}
 	data, err := encodeTyped(payload, decodeRequired)
 	if err == nil {
-		err = cmp.Or(checkVisible(reflect.ValueOf(&payload)), lossCheck{}.find(reflect.ValueOf(&payload)))
+		err = checkPayload(reflect.ValueOf(&payload))
 	}
 	if err != nil {
 		return Message{}, fmt.Errorf("%w: %w", ErrInvalidPayload, err)

@@ -20,12 +20,13 @@ import (
 // A value that does not fit T rejects the job, because a retry would get the same value. During the queue's
 // unknown_kind_grace, the agent puts that job off instead.
 //
-// Parallel waits and sleeps return in the order of their outcomes, so a race between them has the same winner in every run.
+// Parallel waits and sleeps return in the order of their outcomes, among themselves and against steps. So a race has the same
+// winner in every run.
 //
 // For a Message that was created outside Work, as in a test, the wait times out at once.
 func WaitFor[T any](ctx context.Context, m *Message, name string, timeout time.Duration) (value T, ok bool, err error) {
 	run, own := stepRunOf(m), newTurn(stepName{name: name, signal: true})
-	if err := run.begin(ctx, own.id); err != nil {
+	if err := run.begin(ctx, own.id, true); err != nil {
 		return value, false, err
 	}
 	defer run.end(own.id)
@@ -70,12 +71,13 @@ func (r *stepRun) stateOfWait(name string, timeout time.Duration) (wait api.Sign
 	return wait, err
 }
 
-// Signal sends a value, as JSON, to one unfinished job; see [WaitFor]. The value must not encode as null. An ID without a
-// Key matches only a job without a tenant. The first value for a name wins, so repeat the call if its outcome is unknown.
+// Signal sends a value, as JSON, to one unfinished job; see [WaitFor]. The value must not encode as null, and JSON must
+// not change it, as in [JobDefinition.Publish]. An ID without a Key matches only a job without a tenant.
+// The first value for a name wins, so repeat the call if its outcome is unknown.
 func (c *Client) Signal(ctx context.Context, queue string, to JobRef, name string, value any) (*api.Signalled, error) {
 	body, err := json.Marshal(value)
 	if err == nil {
-		err = checkVisible(reflect.ValueOf(value))
+		err = checkPayload(reflect.ValueOf(value))
 	}
 	switch {
 	case err != nil:

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math"
 	"net/url"
 	"runtime"
 	"slices"
@@ -74,8 +75,8 @@ type stepName struct {
 	signal bool
 }
 
-// begin registers a call of Step, Sleep or WaitFor. Unless it returns an error, the caller must call end.
-func (r *stepRun) begin(ctx context.Context, id stepName) error {
+// begin registers a call of Step, or else of a timer: Sleep or WaitFor. Unless it returns an error, the caller must call end.
+func (r *stepRun) begin(ctx context.Context, id stepName, timer bool) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	switch name := id.name; {
@@ -100,6 +101,7 @@ func (r *stepRun) begin(ctx context.Context, id stepName) error {
 		r.names = map[stepName]bool{}
 	}
 	r.names[id] = true
+	r.turns.enter(id, timer)
 	r.branched = r.active > 0 || !isCalledFrom("callHandler")
 	r.unanswered = nil
 	r.active++
@@ -116,6 +118,7 @@ func (r *stepRun) end(id stepName) {
 	if id.signal {
 		r.waiting--
 	}
+	delete(r.turns.underWay, id)
 	if r.names[id] { // otherwise the name may be used again
 		r.turns.leave(id)
 	}
@@ -196,6 +199,9 @@ func (r *stepRun) valueOf(name string, cost *int64, check lossCheck, compute fun
 	if !r.isUnderWork() {
 		return text, nil
 	}
+	r.mu.Lock()
+	r.turns.addStep(stepName{name: name}, place{time.Now(), math.MaxInt})
+	r.mu.Unlock()
 	stored, err = r.agent.put(name, text, cost)
 	if err != nil {
 		return nil, r.abort(stepError(name, err))

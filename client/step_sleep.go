@@ -21,7 +21,7 @@ const (
 // sleep stores wakeAt as the step name, unless the job has that step. It returns nil once the stored time has passed.
 func (r *stepRun) sleep(ctx context.Context, name string, wakeAt time.Time) error {
 	own := newTurn(stepName{name: name})
-	if err := r.begin(ctx, own.id); err != nil {
+	if err := r.begin(ctx, own.id, true); err != nil {
 		return err
 	}
 	defer r.end(own.id)

@@ -25,7 +25,7 @@ func (p place) before(other place) bool {
 	return cmp.Or(p.at.Compare(other.at), cmp.Compare(p.index, other.index)) < 0
 }
 
-// turn is a call of Sleep or WaitFor that wants to return.
+// turn is a call of Step, Sleep or WaitFor that wants to return.
 type turn struct {
 	id      stepName
 	branch  string    // its goroutine
@@ -51,6 +51,8 @@ type turns struct {
 	lastBranch string        // of the latest turn
 	lastAt     time.Time
 	streak     int // how many turns in a row have gone to calls that were already under way
+
+	rivalry
 }
 
 // learn records the outcomes among a job's steps. Any step whose value is a time may be a sleep.
@@ -60,6 +62,13 @@ func (t *turns) learn(steps []api.Step) {
 		if step.At.After(storedAt) { // the order of the list counts, even if a clock went back
 			storedAt = step.At
 		}
+		id := stepName{name: step.Name, signal: step.Signal}
+		if !step.Signal {
+			t.addStep(id, place{storedAt, i})
+		}
+		if timer, called := t.underWay[id]; called && !timer {
+			continue
+		}
 		var wakeAt time.Time
 		if !step.Signal && (!bytes.HasPrefix(step.Value, []byte(`"`)) || json.Unmarshal(step.Value, &wakeAt) != nil) {
 			continue
@@ -68,7 +77,7 @@ func (t *turns) learn(steps []api.Step) {
 		if wakeAt.After(storedAt) {
 			p.at = wakeAt
 		}
-		t.add(stepName{name: step.Name, signal: step.Signal}, p)
+		t.add(id, p)
 	}
 }
 
@@ -107,6 +116,8 @@ func (t *turns) leave(id stepName) {
 	}
 	t.ended[id] = true
 	delete(t.pending, id)
+	delete(t.steps, id)
+	delete(t.underWay, id)
 	delete(t.held, id)
 	if id != t.first {
 		return
@@ -123,6 +134,9 @@ func (t *turns) leave(id stepName) {
 func (t *turns) take(own *turn, now time.Time, branched bool, limit time.Duration) time.Duration {
 	if own.id != t.first {
 		return math.MaxInt64
+	}
+	if wait := t.waitForRivals(own, now, branched, limit); wait > 0 {
+		return wait
 	}
 	var wait, grace time.Duration
 	switches, wasUnderWay := own.branch != t.lastBranch, own.began.Before(t.lastAt)
@@ -148,6 +162,7 @@ func (t *turns) take(own *turn, now time.Time, branched bool, limit time.Duratio
 	}
 	t.missed, t.lastBranch, t.lastAt = max(t.missed, grace), own.branch, now
 	t.streak++
+	t.noteWinner(own, now, branched)
 	t.leave(own.id)
 	return 0
 }
@@ -187,14 +202,15 @@ func (r *stepRun) awaitTurn(ctx context.Context, own *turn) error {
 
 func (r *stepRun) hasBranchesLocked() bool { return r.branched || r.active > 1 }
 
-// refresh reads the job's steps again if a call's outcome is newer than their list, because a rival's signal may have come
-// before it.
+// refresh reads the job's steps again if a call's outcome is newer than their list, because a rival may have come before it.
 func (r *stepRun) refresh(id stepName) error {
 	r.reading.Lock()
 	defer r.reading.Unlock()
 	r.mu.Lock()
 	needed := r.hasBranchesLocked() && !r.turns.knows(id)
-	if !id.signal {
+	if !r.turns.underWay[id] {
+		needed = r.turns.isUndecided(id, time.Now())
+	} else if !id.signal {
 		needed = r.waiting > 0 && r.turns.pending[id].at.After(r.readAt)
 	}
 	r.mu.Unlock()

@@ -26,12 +26,24 @@ var ErrPaused = errors.New("the job paused")
 //
 // Step returns an error from f as it is, and stores nothing. A step that is cut off runs again, so f must be safe to
 // repeat. Several goroutines may run steps at once. Before a new step, Step returns [ErrPaused] if the worker is stopping
-// or the job should give way.
+// or the job should give way. In a race against a [Sleep] or a [WaitFor], the same call returns first in every run.
+//
+// Handle an expected error inside f, and return the outcome as the step's value. If the handler falls back to another step
+// instead, the next run calls f again, and both may then take effect:
+//
+//	paid, err := client.Step(ctx, m, "card", func(ctx context.Context) (bool, error) {
+//		err := chargeCard(ctx)
+//		if errors.Is(err, ErrDeclined) {
+//			return false, nil
+//		}
+//		return true, err
+//	})
 //
 // The attempt fails, whatever the handler returns, if a name is used twice in one run, if f calls Step or Sleep, or if
-// the value cannot be encoded, stored or decoded. The job is rejected if it exceeds [api.MaxSteps], [api.MaxStepName],
+// the value cannot be encoded, stored or decoded. It fails before f runs if T is a struct without exported fields, or a
+// pointer, slice or map of those. The job is rejected if it exceeds [api.MaxSteps], [api.MaxStepName],
 // [api.MaxStepValue] or the queue's steps.max_bytes. It is also rejected if JSON would round an integer inside an
-// interface, or change a string of binary data. Text with a cut character, or a struct without exported fields, is
+// interface, or change a string of binary data. Text with a cut character, or such a struct in a field or an interface, is
 // stored as JSON changes it, with a warning. While the agent or NATS is unavailable, Step keeps trying until the job is
 // revoked, even if ctx ends.
 //
@@ -63,13 +75,16 @@ func step[T any](ctx context.Context, m *Message, name string, cost *StepCost[T]
 	if cost != nil {
 		amount = new(cost.Declared)
 	}
-	run := stepRunOf(m)
-	if err := run.begin(ctx, stepName{name: name}); err != nil {
+	run, own := stepRunOf(m), newTurn(stepName{name: name})
+	if err := run.begin(ctx, own.id, false); err != nil {
 		return zero, err
 	}
-	defer run.end(stepName{name: name})
+	defer run.end(own.id)
 	var invalidCost error
 	stored, err := run.valueOf(name, amount, m.stepLossCheck(name), func() (any, error) {
+		if err := checkType(reflect.TypeFor[T]()); err != nil {
+			return nil, run.abort(fmt.Errorf("client: step %q did not run, because its value would be lost: %w", name, err))
+		}
 		return run.execute(ctx, name, amount, func(ctx context.Context) (any, error) {
 			result, err := f(ctx)
 			if err == nil && cost != nil && cost.Used != nil {
@@ -89,6 +104,9 @@ func step[T any](ctx context.Context, m *Message, name string, cost *StepCost[T]
 	}
 	if err := json.Unmarshal(stored, &value); err != nil {
 		return zero, run.abort(fmt.Errorf("client: the stored value of step %q does not fit the type %T: %w", name, value, err))
+	}
+	if err := run.awaitRivals(ctx, own); err != nil {
+		return zero, err
 	}
 	return value, nil
 }

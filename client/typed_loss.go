@@ -3,7 +3,7 @@ package client
 import (
 	"cmp"
 	"encoding"
-	"encoding/json"
+	"encoding/json/v2"
 	"errors"
 	"fmt"
 	"iter"
@@ -32,7 +32,7 @@ type lossCheck struct {
 // find returns an error that names a part of v that would not arrive as it is.
 func (c lossCheck) find(v reflect.Value) error {
 	switch {
-	case !v.IsValid() || len(c.path) > maxLossDepth || encodesItself(v.Type()):
+	case !v.IsValid() || len(c.path) > maxLossDepth || encodesItself(v.Type(), v.CanAddr()):
 		return nil
 	case v.Kind() == reflect.Pointer || v.Kind() == reflect.Interface:
 		c.untyped = c.untyped || v.Kind() == reflect.Interface
@@ -43,7 +43,7 @@ func (c lossCheck) find(v reflect.Value) error {
 		return c.refuse("the string is not valid UTF-8, and arrives changed: use []byte")
 	case c.untyped && isRoundedAsFloat(v):
 		return c.refuse("the number arrives rounded to a float64: declare its type instead of any")
-	case v.Kind() == reflect.Struct && hasOnlyHiddenFields(v.Type()) && !v.IsZero():
+	case losesAllData(v.Type()) && !v.IsZero():
 		if c.hidden == nil {
 			return c.refuse(hiddenFieldsProblem(v.Type()))
 		}
@@ -66,11 +66,16 @@ func (c lossCheck) refuse(problem string) error {
 	return fmt.Errorf("%s: %s", strings.Join(c.path, "."), problem)
 }
 
-// encodesItself reports whether t is a byte slice, or has its own encoding.
-func encodesItself(t reflect.Type) bool {
-	pointer := reflect.PointerTo(t)
+// encoders are the interfaces by which a type gives encoding/json its own encoding.
+var encoders = []reflect.Type{
+	reflect.TypeFor[json.Marshaler](), reflect.TypeFor[json.MarshalerTo](), reflect.TypeFor[encoding.TextMarshaler](), reflect.TypeFor[encoding.TextAppender](),
+}
+
+// encodesItself reports whether t is a byte slice, or has its own encoding. encoding/json calls a method with a pointer
+// receiver only on an addressable value, which one inside a map or an interface is not.
+func encodesItself(t reflect.Type, addressable bool) bool {
 	return t.Kind() == reflect.Slice && t.Elem().Kind() == reflect.Uint8 ||
-		pointer.Implements(reflect.TypeFor[json.Marshaler]()) || pointer.Implements(reflect.TypeFor[encoding.TextMarshaler]())
+		slices.ContainsFunc(encoders, t.Implements) || addressable && slices.ContainsFunc(encoders, reflect.PointerTo(t).Implements)
 }
 
 // isText reports whether s is UTF-8. Its last character may be cut off, as by s[:100], which loses nothing more.
@@ -90,6 +95,31 @@ func isCutText(s string) bool {
 	return !slices.ContainsFunc([]byte(s), func(b byte) bool {
 		return b < ' ' && b != escape && !unicode.IsSpace(rune(b)) || b == 0xc0 || b == 0xc1 || b > 0xf4
 	})
+}
+
+// losesAllData reports whether t is a struct that holds data, and JSON sees none of its fields.
+func losesAllData(t reflect.Type) bool {
+	return t.Kind() == reflect.Struct && hasOnlyHiddenFields(t) && holdsData(t)
+}
+
+// holdsData reports whether the struct type t has room for more than the bookkeeping of a generated protobuf message.
+func holdsData(t reflect.Type) bool {
+	for field := range t.Fields() {
+		switch {
+		case field.Anonymous && field.Type.Kind() == reflect.Struct:
+			if holdsData(field.Type) {
+				return true
+			}
+		case field.Type.Size() > 0 && !isProtobufBookkeeping(t, field.Name):
+			return true
+		}
+	}
+	return false
+}
+
+func isProtobufBookkeeping(t reflect.Type, field string) bool {
+	return slices.Contains([]string{"state", "sizeCache", "unknownFields"}, field) &&
+		strings.HasPrefix(t.Field(0).Type.PkgPath(), "google.golang.org/protobuf/")
 }
 
 // hasOnlyHiddenFields reports whether JSON writes the struct type t as {}, because none of its fields is exported.
@@ -113,19 +143,38 @@ func isHidden(field reflect.StructField) bool {
 	return false
 }
 
-// checkVisible returns an error if v is a struct whose data JSON cannot see, or points to one. Unlike a [lossCheck], it
-// also refuses the zero value, so that the mistake shows in the first test.
-func checkVisible(v reflect.Value) error {
+// checkPayload returns an error if a payload or a signal would not arrive as it is. If it is a struct whose data JSON
+// cannot see, or points to one, even the zero value is refused, so that the mistake shows in the first test.
+func checkPayload(payload reflect.Value) error {
+	v := payload
 	for depth := 0; depth < maxLossDepth && (v.Kind() == reflect.Pointer || v.Kind() == reflect.Interface); depth++ {
 		v = v.Elem()
 	}
-	if v.Kind() == reflect.Struct && v.Type().Size() > 0 && !encodesItself(v.Type()) && hasOnlyHiddenFields(v.Type()) {
+	if v.IsValid() && losesAllData(v.Type()) && !encodesItself(v.Type(), v.CanAddr()) {
 		return errors.New(hiddenFieldsProblem(v.Type()))
+	}
+	return lossCheck{}.find(payload)
+}
+
+// checkType returns an error if t is a struct whose data JSON cannot see, or a pointer, list or map of those. It ignores
+// fields, because a handler need not use each field of a value.
+func checkType(t reflect.Type) error {
+	for depth := 0; depth < maxLossDepth && !encodesItself(t, true); depth++ {
+		if losesAllData(t) {
+			return errors.New(hiddenFieldsProblem(t))
+		}
+		if !slices.Contains([]reflect.Kind{reflect.Pointer, reflect.Slice, reflect.Array, reflect.Map}, t.Kind()) {
+			break
+		}
+		t = t.Elem()
 	}
 	return nil
 }
 
 func hiddenFieldsProblem(t reflect.Type) string {
+	if encodesItself(t, true) {
+		return fmt.Sprintf("the type %s has no exported fields, and arrives as {}: use a pointer to it, which has its own encoding", t)
+	}
 	return fmt.Sprintf("the type %s has no exported fields, and arrives as {}: export them, or give it the methods MarshalJSON and UnmarshalJSON", t)
 }
 

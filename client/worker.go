@@ -413,6 +413,9 @@ func (w *worker) handle(j *job) {
 		j.result = settlementOf(j.Token, err)
 		j.steps.markPause(&j.result, paused)
 		j.report.addTo(&j.result)
+		if err == nil {
+			w.warnOfSkippedStep(j)
+		}
 		if j.panicked {
 			w.log.Error("client: a handler panicked", append(j.failureFacts(), "panic", p, "stack", string(debug.Stack()))...)
 		}

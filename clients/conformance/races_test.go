@@ -17,6 +17,9 @@ func TestRaces(t *testing.T) {
 		{name: "races: signals arrive during a run", queue: withSteps + twoAttempts, run: raceWithinARun},
 		{name: "races: a sleep against a wait", queue: withSteps + twoAttempts, run: raceOfSleepAndWait},
 		{name: "races: any order can be gathered", queue: withSteps + twoAttempts, run: gatherSignals},
+		{name: "races: a sleep beats a step", queue: withSteps + twoAttempts, run: sleepBeatsStep},
+		{name: "races: a step beats a sleep", queue: withSteps + twoAttempts, run: stepBeatsSleep},
+		{name: "races: a wait against a step", queue: withSteps + twoAttempts, run: raceOfWaitAndStep},
 	})
 }
 
@@ -83,6 +86,43 @@ func raceOfSleepAndWait(s *scene) {
 	// The last run finds the deadline over as well.
 	seq = s.putSteps(client.Message{ID: "early"}, sendEntry("answer", "early"), raceEntry(deadline, waitEntry("answer")), `{"plain_ms":100}`, failOnce)
 	s.expectOutput(seq, `[true,1,null,null]`)
+}
+
+// slowStep loses a race against anything that ends within a second.
+const slowStep = `{"name":"pay","ms":2000}`
+
+// The first step has read the list, so the stored loser could return before its rival has begun.
+func sleepBeatsStep(s *scene) {
+	s.worker(2)
+	const deadline = `{"name":"deadline","sleep_ms":50}`
+	first := s.putSteps(client.Message{}, `{"name":"prepare"}`, raceEntry(slowStep, deadline), failOnce)
+	second := s.putSteps(client.Message{}, raceEntry(deadline, slowStep), failOnce)
+	s.expectOutput(first, `[null,1,null]`)
+	s.expectOutput(second, `[0,null]`)
+}
+
+// The last run finds the deadline over, and the winner's branch is slow to reach its step.
+func stepBeatsSleep(s *scene) {
+	s.worker(2)
+	const deadline, nap = `{"name":"deadline","sleep_ms":2500}`, `{"name":"nap","sleep_ms":2500}`
+	first := s.putSteps(client.Message{}, raceEntry(deadline, `{"name":"pay"}`), nap, failOnce)
+	second := s.putSteps(client.Message{}, raceEntry(deadline, `{"name":"note"},{"plain_ms":200},{"name":"pay"}`), nap, failOnce)
+	s.expectOutput(first, `[1,null,null]`)
+	s.expectOutput(second, `[1,null,null]`)
+}
+
+func raceOfWaitAndStep(s *scene) {
+	w := s.worker(4)
+	race := raceEntry(slowStep, waitEntry("cancel"))
+	once, twice := s.putSteps(client.Message{ID: "once"}, race), s.putSteps(client.Message{ID: "twice"}, race, failOnce)
+	w.await(2, "step")
+	s.putSteps(client.Message{}, sendEntry("cancel", "once"), sendEntry("cancel", "twice"))
+	early := s.putSteps(client.Message{ID: "early"}, sendEntry("cancel", "early"), race, failOnce)
+	timedOut := s.putSteps(client.Message{}, raceEntry(slowStep, `{"name":"cancel","timeout_ms":50}`), failOnce)
+	s.expectOutput(once, `[1]`)
+	s.expectOutput(twice, `[1,null]`)
+	s.expectOutput(early, `[true,1,null]`)
+	s.expectOutput(timedOut, `[1,null]`)
 }
 
 // A handler need not wait in the order of its signals, nor for all of them.

@@ -48,7 +48,7 @@ export interface Message {
   snoozes: number;
   /** What the publisher declared that the job would use. Assign what this attempt has really used, from 0 to 10⁹; a fraction is rounded up. */
   cost: number;
-  /** Decodes the payload as JSON. An integer whose digits a number would change becomes a `bigint`. */
+  /** Decodes the payload as JSON. An integer beyond `Number.MAX_SAFE_INTEGER` becomes a `bigint`. */
   json<T = any>(): T;
 }
 
@@ -105,6 +105,21 @@ export interface StepMessage extends Message {
    * Calls `compute`, stores its value, and resolves with the stored value, decoded from JSON. If an earlier run of the job has stored this name,
    * it resolves with that value instead. Before a new step, the job pauses if the worker is stopping or the job should give way. A name that is
    * used twice in one run fails the attempt, and so does a nested step.
+   *
+   * An error is not stored. So catch an expected error inside `compute`, and return the outcome. If the handler catches it and falls back to
+   * another step, the next run calls `compute` again, and both may take effect.
+   *
+   * @example
+   * const paid = await message.step("card", async () => {
+   *   try {
+   *     await chargeCard();
+   *     return true;
+   *   } catch (error) {
+   *     if (error instanceof CardDeclined) return false;
+   *     throw error;
+   *   }
+   * });
+   * if (!paid) await message.step("invoice", sendInvoice);
    */
   step<T>(name: string, compute: () => T, options?: StepOptions<Awaited<T>>): Promise<Stored<Awaited<T>>>;
   /**

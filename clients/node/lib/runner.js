@@ -11,6 +11,7 @@ const { frames } = require('./frames.js');
 const { log } = require('./log.js');
 const { Message } = require('./message.js');
 const { running } = require('./outages.js');
+const { SkippedSteps } = require('./skipped-steps.js');
 const { StepStore } = require('./step-store.js');
 const { verdict } = require('./verdict.js');
 
@@ -55,6 +56,7 @@ class Runner {
   /** The async context in which work() was called. Each job starts from it, whatever earlier jobs have entered. */
   #home = new AsyncResource('fairlead.Worker');
   #log = new FailureLog();
+  #skippedSteps = new SkippedSteps();
   /** @type {Set<string>} the attempts that onError has got for one of GRACE_CAUSES, the oldest first */
   #reported = new Set();
   #port;
@@ -195,6 +197,8 @@ class Runner {
       const steps = Message.stepRun(message);
       if (steps) failure = await steps.result(failure, true);
       if (failure) throw failure.error;
+      const step = steps?.skipped();
+      if (step) this.#skippedSteps.warn(message, step);
       return this.#end(task, Message.ack(message));
     } catch (problem) {
       const outcome = verdict(problem);

@@ -3,12 +3,12 @@
 const { builtin } = require('./builtin.js');
 const { AsyncLocalStorage } = builtin('node:async_hooks');
 const { inspect } = builtin('node:util');
-const { clearTimeout, performance, setImmediate, setTimeout, unixNow } = require('./clock.js');
+const { clearTimeout, performance, setImmediate, setTimeout, sleep, unixNow } = require('./clock.js');
 const { Reject, MAX_DELAY } = require('./errors.js');
 const { Handled } = require('./handled.js');
 const { encode, readable } = require('./json.js');
 const { Pause, ignoreUnhandledPauses } = require('./pause.js');
-const { validate } = require('./schemas.js');
+const { validateStored } = require('./stored-schemas.js');
 const { declaredCost, waitTimeout } = require('./step-options.js');
 const { Turns, labelOf } = require('./turns.js');
 const { wholeCost } = require('./values.js');
@@ -22,6 +22,8 @@ const GIVE_WAY_INTERVAL = 1000; // least ms between two questions whether a job 
 // a grace period.
 const BRANCH_GRACE = 1000; // ms, if the handler is known to have several branches
 const LONE_GRACE = 20; // otherwise; it lets a branch that has just been started reach its first step
+// The bounds of the ms after which a call looks for its rivals again. Waking every held step at each change would be quadratic.
+const [SHORTEST_POLL, LONGEST_POLL] = [1, 50];
 const LONGEST_TIMER = 2 ** 31 - 1; // ms
 
 /**
@@ -106,9 +108,9 @@ class StepRun {
 
   /** @type {(name: string, compute: () => unknown, options?: StepOptions) => Promise<any>} */
   step(name, compute, options) {
-    return this.#track('step', name, () => {
+    return this.#track('step', name, async () => {
       if (typeof compute !== 'function') throw this.#abort(new TypeError(`step ${JSON.stringify(name)} needs a function: write step(name, () => …)`));
-      return this.#valueOf(name, async () => {
+      const stored = await this.#valueOf(name, async () => {
         const cost = await this.#prepare(name, options ?? {});
         const value = await this.#execute(name, compute);
         try {
@@ -117,6 +119,11 @@ class StepRun {
           return { value, cost, failure: { error } };
         }
       });
+      const label = labelOf('step', name);
+      const isStale = () => this.#turns.isUndecided(label, unixNow());
+      if (isStale()) await this.#refresh(name, isStale);
+      await this.#awaitRivals(label);
+      return stored;
     });
   }
 
@@ -130,7 +137,7 @@ class StepRun {
           return this.#host?.store.wait(name, timeout);
         }) ?? {};
         if (until === undefined) {
-          const result = value === null ? null : await this.#orAbort(() => validate(options.schema, value, (problem) => rejectSignal(name, problem)));
+          const result = value === null ? null : await this.#orAbort(() => validateStored(options.schema, value, (problem) => rejectSignal(name, problem)));
           await this.#awaitTurn('signal', name, unixNow(), options.signal);
           return result;
         }
@@ -150,6 +157,9 @@ class StepRun {
   sleepUntil(name, time, options) {
     return this.#sleep(name, () => unixTime(time), `until ${inspect(time)}: write a Date or text such as '2030-01-02T03:04:05Z'`, options?.signal);
   }
+
+  /** Returns the label of the oldest stored step that a run which has ended has not called. @returns {string | undefined} */
+  skipped() { return this.#turns.skipped(); }
 
   /** @returns {Promise<boolean>} */
   async shouldGiveWay() {
@@ -191,7 +201,7 @@ class StepRun {
    * @type {(name: string, when: (now: number) => number, problem: string, signal?: AbortSignal) => Promise<unknown>}
    */
   #sleep(name, when, problem, signal) {
-    const call = this.#track('step', name, async () => {
+    const call = this.#track('sleep', name, async () => {
       const wakeAt = unixTime(await this.#valueOf(name, () => {
         const now = unixNow();
         const wanted = when(now);
@@ -216,10 +226,11 @@ class StepRun {
     const label = labelOf(what, name);
     // If the outcome is newer than the list of steps, a rival's signal may have come before it.
     const isStale = () => (what === 'signal' ? this.#active.size > 1 && !this.#turns.knows(label) : this.#waiting > 0 && overAt > this.#readAt);
-    if (isStale()) await (this.#refreshed = this.#refreshed.then(async () => { if (isStale()) await this.#readSteps(name); }));
+    if (isStale()) await this.#refresh(name, isStale);
     this.#turns.expect(label, overAt);
     this.#turns.hold(label, performance.now());
     this.#turnWakers.set(label, new Set());
+    await this.#awaitRivals(label, signal);
     for (;;) {
       const { taken } = this.#turns;
       await new Promise((resolve) => { setImmediate(resolve); }); // the promises that follow the previous turn settle first
@@ -233,6 +244,28 @@ class StepRun {
       await (wait === Infinity ? this.#nextChange(BRANCH_GRACE, signal, this.#turnWakers.get(label)) : this.#nextChange(wait, signal));
     }
   }
+
+  /**
+   * Keeps a stored step pending until the sleeps and waits with earlier outcomes have resolved, or the reverse. It waits with timers, so
+   * the promises that follow from those calls have settled by then.
+   * @type {(label: string, signal?: AbortSignal) => Promise<void>}
+   */
+  async #awaitRivals(label, signal) {
+    const since = performance.now();
+    while (!this.#ending && !signal?.aborted) {
+      const held = performance.now() - since;
+      const wait = this.#turns.timeForRivals(label, held, this.#branched || this.#active.size > 1 ? BRANCH_GRACE : LONE_GRACE, this.#timeToSpare());
+      if (wait <= 0) return;
+      if (this.#fatal || this.#pause) throw this.#fatal ? this.#fatal.error : this.#signal(); // the earlier call can no longer begin
+      await sleep(Math.min(wait, Math.max(held / 4, SHORTEST_POLL), LONGEST_POLL));
+    }
+  }
+
+  /**
+   * Reads the job's steps again, unless an earlier read that is under way makes that needless.
+   * @type {(name: string, isStale: () => boolean) => Promise<void>}
+   */
+  #refresh(name, isStale) { return this.#refreshed = this.#refreshed.then(async () => { if (isStale()) await this.#readSteps(name); }); }
 
   /**
    * Keeps a sleep or a wait pending while other branches can go on, and then pauses the job. It resolves if its time comes while a step is under
@@ -301,19 +334,21 @@ class StepRun {
 
   /**
    * Runs one call of step, sleep or waitFor. Its promise never causes an unhandled rejection, because `result` reports what nobody has awaited.
-   * @type {(what: 'step' | 'signal', name: string, run: () => Promise<unknown>) => Handled}
+   * @type {(sort: 'step' | 'sleep' | 'signal', name: string, run: () => Promise<unknown>) => Handled}
    */
-  #track(what, name, run) {
+  #track(sort, name, run) {
+    const what = sort === 'signal' ? sort : 'step';
     let label = ''; // stays empty for a call that may not begin
     const call = new Handled((resolve) => {
       this.#admit(what, name);
       label = labelOf(what, name);
+      this.#turns.enter(label, sort !== 'step');
       resolve(run());
     });
     const leave = () => { // it runs before the handler goes on, so that consecutive calls do not overlap
       this.#active.delete(ended);
       if (what === 'signal') this.#waiting--;
-      if (this.#names.has(label)) this.#turns.leave(label); // otherwise the name may be used again
+      this.#turns.leave(label, !this.#names.has(label));
       if (this.#turnWakers.delete(label)) for (const wake of this.#turnWakers.get(this.#turns.first() ?? '') ?? []) wake();
       this.#noteChange();
     };
@@ -387,6 +422,7 @@ class StepRun {
     const computed = await compute();
     try {
       const json = encodeStep(name, computed.value);
+      if (store) this.#turns.addStep(labelOf('step', name), unixNow());
       const value = store ? await store.put(name, json, computed.cost) : JSON.parse(json);
       this.#progressed = true;
       if (computed.failure) throw computed.failure.error;

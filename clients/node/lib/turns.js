@@ -1,5 +1,6 @@
 'use strict';
-// The order in which the sleeps and waits of a run end. It is that of their outcomes, so a race has the same winner in every run.
+// The order in which the calls of a run end. It is that of their outcomes, so a race has the same winner in every run.
+// Sleeps and waits are timers. A step is ordered against timers, but not against other steps.
 // The design notes of the clients have the rules.
 const { unixTime } = require('./waking.js');
 
@@ -20,6 +21,11 @@ class Turns {
   #held = new Map();
   #missed = 0; // the longest grace in which an earlier call did not come
   #lastAt = -Infinity; // the time of the latest turn
+  /** @type {Map<string, Place>} like #pending, for the stored steps that are not known to be sleeps */
+  #steps = new Map();
+  /** @type {Map<string, boolean>} whether each call under way is a timer */
+  #underWay = new Map();
+  #missedRival = 0; // like #missed, between a step and a timer
   /** How many calls have had their turn. */
   taken = 0;
 
@@ -32,8 +38,60 @@ class Turns {
     steps.forEach(({ name, at, value, signal }, index) => {
       storedAt = Math.max(storedAt, unixTime(at) || 0); // the order of the list counts, even if a clock went back
       const overAt = signal ? storedAt : Math.max(storedAt, unixTime(value));
-      if (!Number.isNaN(overAt)) this.expect(labelOf(signal ? 'signal' : 'step', name), overAt, index);
+      const label = labelOf(signal ? 'signal' : 'step', name);
+      if (!signal) this.addStep(label, storedAt, index);
+      if (!Number.isNaN(overAt) && this.#underWay.get(label) !== false) this.expect(label, overAt, index);
     });
+  }
+
+  /**
+   * Records that a call has begun.
+   * @type {(label: string, timer: boolean) => void}
+   */
+  enter(label, timer) {
+    this.#underWay.set(label, timer);
+    (timer ? this.#steps : this.#pending).delete(label);
+  }
+
+  /**
+   * Records when a step was stored, or is about to be.
+   * @type {(label: string, at: number, index?: number) => void}
+   */
+  addStep(label, at, index = Infinity) {
+    if (!this.#ended.has(label) && !this.#underWay.get(label)) this.#steps.set(label, { at, index });
+  }
+
+  /**
+   * Reports whether a step is newer than the list of steps, and a timer under way may have ended before this Unix time.
+   * @type {(label: string, now: number) => boolean}
+   */
+  isUndecided(label, now) {
+    return this.#steps.get(label)?.index === Infinity && [...this.#underWay].some(([other, timer]) => timer && (this.#pending.get(other)?.at ?? 0) <= now);
+  }
+
+  /**
+   * Returns the label of the oldest stored step that has not been called. All calls must have ended.
+   * @returns {string | undefined}
+   */
+  skipped() { return this.#steps.keys().next().value; }
+
+  /**
+   * Returns the milliseconds for which a step or a timer still waits for earlier calls of the other sort, after it has waited for `held`.
+   * One that has not been called gets `grace`, and only if the step ended during the sleep, or after it.
+   * @type {(label: string, held: number, grace: number, limit: number) => number}
+   */
+  timeForRivals(label, held, grace, limit) {
+    const timer = this.#underWay.get(label);
+    const [own, rivals] = timer ? [this.#pending.get(label), this.#steps] : [this.#steps.get(label), this.#pending];
+    let isExpected = false;
+    for (const [other, place] of rivals) {
+      if (!own || !isBefore(place, own)) continue;
+      if (this.#underWay.has(other)) return limit;
+      isExpected ||= timer ? place.index > own.index : isBefore(this.#steps.get(other) ?? place, place);
+    }
+    if (!isExpected || grace <= this.#missedRival) return 0;
+    if (held >= grace) this.#missedRival = grace;
+    return Math.min(grace - held, limit);
   }
 
   /**
@@ -85,11 +143,13 @@ class Turns {
   }
 
   /**
-   * Records that a step, a sleep or a wait has ended.
-   * @param {string} label
+   * Records that a step, a sleep or a wait has ended. The name of a sleep that was not valid is `free` to be used again.
+   * @type {(label: string, free: boolean) => void}
    */
-  leave(label) {
-    this.#ended.add(label);
+  leave(label, free) {
+    if (!free) this.#ended.add(label);
+    this.#underWay.delete(label);
+    this.#steps.delete(label);
     this.#pending.delete(label);
     this.#held.delete(label);
   }

@@ -121,6 +121,19 @@ class Message:
         The queue needs ``steps: true``. A step that is cut off runs again. Before a new step it raises :class:`Paused` if the worker is
         stopping or the job should give way. Use each name once in a run, and do not nest steps.
 
+        An error is not stored. So catch an expected error inside ``function``, and return the outcome. If the handler catches it and falls
+        back to another step, the next run calls ``function`` again, and both may take effect::
+
+            def try_card():
+                try:
+                    charge_card()
+                    return True
+                except CardDeclined:
+                    return False
+
+            if not message.step("card", try_card):
+                message.step("invoice", send_invoice)
+
         With ``type``, such as a dataclass or a pydantic model, it returns that type. A value that does not fit fails the attempt.
         One that would be lost or replaced, such as a secret that is written as asterisks, rejects the job.
 
@@ -229,7 +242,10 @@ class AsyncMessage(Message):
     def step(
         self, name: str, function: Callable[[], Any], *, type: Any = None, cost: float | None = None, used: Callable[[Any], float] | None = None
     ) -> Coroutine[Any, Any, Any]:
-        """Await it. ``function`` is called in the event loop, and its result is awaited if it is awaitable."""
+        """Await it. ``function`` is called in the event loop, and its result is awaited if it is awaitable.
+
+        An error is not stored. So catch an expected error inside ``function``, and return the outcome, as :meth:`Message.step` shows.
+        """
         return self._own_steps().step_async(name, function, type, cost, used)
 
     @overload  # type: ignore[override] # it is awaited

@@ -26,6 +26,7 @@ from .outcome import MAX_WRAPPERS, with_cause
 from .reports import encode, whole_cost
 from .schemas import Schema
 from .settling import Settlement
+from .skipped_steps import skipped_steps
 from .step_store import MAX_NAME, MAX_VALUE, AgentStore, Store
 from .turns import BRANCH_GRACE, LONE_GRACE, Call, Turns
 
@@ -87,19 +88,20 @@ class Steps:
         self._ended = False
 
     def step(self, name: str, function: Callable[[], Any], annotation: Any, cost: float | None, used: Used | None) -> Any:
-        with self._in_thread(Call("step", name)) as call:
+        with self._in_thread(Call("step", name), timer=False) as call:
             schema = self._schema(call, annotation)
             value = self._prepare(call, function, schema)
-            if value is not _NEW:
-                return value
-            paid = self._charge(call, cost, used)
-            with self._running(call):
-                value = function()
-            if inspect.isawaitable(value):
-                if inspect.iscoroutine(value):
-                    value.close()
-                raise self._fail(TypeError(f"{call} returned an awaitable: use an async def handler, and await message.step(…)"))
-            return self._finish(call, value, schema, paid, used)
+            if value is _NEW:
+                paid = self._charge(call, cost, used)
+                with self._running(call):
+                    value = function()
+                if inspect.isawaitable(value):
+                    if inspect.iscoroutine(value):
+                        value.close()
+                    raise self._fail(TypeError(f"{call} returned an awaitable: use an async def handler, and await message.step(…)"))
+                value = self._finish(call, value, schema, paid, used)
+            self._await_rivals(call)
+            return value
 
     def sleep(self, name: str, when: Waking) -> None:
         with self._in_thread(Call("step", name)) as call:
@@ -120,16 +122,17 @@ class Steps:
         async def perform(call: Call) -> Any:
             schema = self._schema(call, annotation)
             value = await asyncio.to_thread(self._prepare, call, function, schema)
-            if value is not _NEW:
-                return value
-            paid = None if cost is None and used is None else await asyncio.to_thread(self._charge, call, cost, used)
-            with self._running(call):
-                value = function()
-                if inspect.isawaitable(value):
-                    value = await value
-            return await asyncio.to_thread(self._finish, call, value, schema, paid, used)
+            if value is _NEW:
+                paid = None if cost is None and used is None else await asyncio.to_thread(self._charge, call, cost, used)
+                with self._running(call):
+                    value = function()
+                    if inspect.isawaitable(value):
+                        value = await value
+                value = await asyncio.to_thread(self._finish, call, value, schema, paid, used)
+            await self._await_rivals_async(call)
+            return value
 
-        return self._to_await(Call("step", name), perform)
+        return self._to_await(Call("step", name), perform, timer=False)
 
     def sleep_async(self, name: str, when: Waking) -> Coroutine[Any, Any, Any]:
         async def perform(call: Call) -> None:
@@ -185,6 +188,11 @@ class Steps:
         escaped = [error for error in self._errors if _holds(problem, error)]
         return escaped[0] if escaped else self._error_beside_pause or self._paused(self._pause)
 
+    def warn_of_skipped_step(self) -> None:
+        """Log if a run that has succeeded has not called a stored step."""
+        if call := self._turns.skipped():
+            skipped_steps.warn(self._message, call.name)
+
     def pause_fields(self, *, own_snooze: bool) -> Settlement:
         """Return what marks a snooze as a pause, or nothing. The handler's own snooze is one if should_give_way has advised it."""
         if own_snooze:
@@ -194,21 +202,21 @@ class Steps:
         return {"pause": self._pause.kind, **({"no_work": True} if self._pause.waking and not self._worked else {})}
 
     @contextmanager
-    def _in_thread(self, call: Call) -> Iterator[Call]:
-        self._enter(call, threading.get_ident())
+    def _in_thread(self, call: Call, *, timer: bool = True) -> Iterator[Call]:
+        self._enter(call, threading.get_ident(), timer)
         try:
             yield call
         finally:
             self._leave(call)
 
-    def _to_await(self, call: Call, perform: Callable[[Call], Coroutine[Any, Any, Any]]) -> Coroutine[Any, Any, Any]:
+    def _to_await(self, call: Call, perform: Callable[[Call], Coroutine[Any, Any, Any]], *, timer: bool = True) -> Coroutine[Any, Any, Any]:
         self._unawaited.add(str(call))
-        return self._in_task(call, partial(perform, call))
+        return self._in_task(call, partial(perform, call), timer)
 
-    async def _in_task(self, call: Call, perform: Callable[[], Coroutine[Any, Any, Any]]) -> Any:
+    async def _in_task(self, call: Call, perform: Callable[[], Coroutine[Any, Any, Any]], timer: bool) -> Any:
         """Run a step in a task of its own. A TaskGroup cancels the other branches when one pauses, and their steps must survive that."""
         self._unawaited.discard(str(call))
-        self._enter(call, asyncio.current_task())
+        self._enter(call, asyncio.current_task(), timer)
         task = asyncio.ensure_future(_result_or_exit(perform))
         self._tasks.add(task)
         task.add_done_callback(partial(self._task_done, call))
@@ -236,7 +244,7 @@ class Steps:
             self._task_change.set_result(None)
             self._task_change = None
 
-    def _enter(self, call: Call, branch: object) -> None:
+    def _enter(self, call: Call, branch: object, timer: bool) -> None:
         """Count a step as under way, or raise why it may not begin. ``branch`` is the caller's task, or the id of its thread."""
         with self._changed:
             if self._failure is not None:
@@ -251,7 +259,7 @@ class Steps:
             self._used.add(call)
             self._branched = bool(self._under_way) or branch != self._message._handler_branch
             self._under_way.add(call)
-            self._turns.enter(call, branch, time.monotonic())
+            self._turns.enter(call, branch, time.monotonic(), timer=timer)
 
     def _check_name(self, call: Call) -> None:
         kind, name = call
@@ -398,9 +406,7 @@ class Steps:
                 (self._changed if self._turns.first == call else is_first).wait(wait)
 
     async def _await_turn_async(self, call: Call, over_at: float) -> None:
-        if self._is_stale(call, over_at):
-            await asyncio.to_thread(self._refresh, call, over_at)
-            self._wake_tasks()
+        await self._refresh_async(call, over_at)
         is_first = asyncio.Event()
         self._hold(call, over_at, partial(asyncio.get_running_loop().call_soon_threadsafe, is_first.set))
         while True:
@@ -413,6 +419,24 @@ class Steps:
                 return
             await self._next_change(wait)
 
+    def _await_rivals(self, call: Call) -> None:
+        """Block a stored step until the sleeps and waits with earlier outcomes have returned."""
+        if self._is_stale(call, now := self._store.now()):
+            self._refresh(call, now)
+        since = time.monotonic()
+        while wait := self._time_to_turn(call, since):
+            time.sleep(wait)
+
+    async def _await_rivals_async(self, call: Call) -> None:
+        await self._refresh_async(call, self._store.now())
+        since = time.monotonic()
+        while True:
+            for _ in range(SETTLE_ROUNDS if self._has_branches() else 0):
+                await asyncio.sleep(0)
+            if not (wait := self._time_to_turn(call, since)):
+                return
+            await asyncio.sleep(wait)
+
     def _hold(self, call: Call, over_at: float, wake: Callable[[], object]) -> None:
         with self._changed:
             self._wakers[call] = wake
@@ -420,10 +444,11 @@ class Steps:
             self._turns.expect(call, over_at)
             self._turns.hold(call, time.monotonic())
 
-    def _time_to_turn(self, call: Call) -> float:
-        """Return the seconds after which a held call should ask again, or 0 if it may return."""
+    def _time_to_turn(self, call: Call, step_since: float | None = None) -> float:
+        """Return the seconds after which a held call should ask again, or 0 if it may return. A step says since when it is held."""
+        take = partial(self._turns.take, call) if step_since is None else partial(self._turns.take_step, call, step_since)
         with self._changed:
-            wait = 0 if self._ended else self._turns.take(call, time.monotonic(), branched=self._has_branches(), limit=self._time_to_spare())
+            wait = 0 if self._ended else take(time.monotonic(), branched=self._has_branches(), limit=self._time_to_spare())
             if wait and self._failure is not None:  # the earlier call can no longer begin
                 raise self._failure
             if wait and self._pause is not None:
@@ -434,8 +459,10 @@ class Steps:
         return self._branched or len(self._under_way) > 1
 
     def _is_stale(self, call: Call, over_at: float) -> bool:
-        """Report whether a call's outcome is newer than the list of steps, and a rival's signal may have come before it."""
+        """Report whether a call's outcome is newer than the list of steps, and a rival may have come before it."""
         with self._changed:
+            if self._turns.is_step(call):
+                return self._turns.is_undecided(call, over_at)
             if call.kind == "signal":
                 return self._has_branches() and not self._turns.knows(call)
             return over_at > self._read_at and any(other.kind == "signal" for other in self._under_way)
@@ -444,6 +471,11 @@ class Steps:
         with self._reading, self._failing(call):
             if self._is_stale(call, over_at):
                 self._read_steps()
+
+    async def _refresh_async(self, call: Call, over_at: float) -> None:
+        if self._is_stale(call, over_at):
+            await asyncio.to_thread(self._refresh, call, over_at)
+            self._wake_tasks()
 
     def _time_to_wait(self, call: Call, waking: float, dropped: BaseException | None = None) -> float:
         """Return the seconds after which a sleep or a wait should ask again, or 0 if it is over. Pause the job once no branch can go on.
@@ -507,6 +539,8 @@ class Steps:
                 text = encode(f"the value of {call}", value, sys.maxsize, bytes_as_text=False)
             if (size := len(text.encode())) > MAX_VALUE:
                 raise Reject(f"the value of {call} has {size} bytes as JSON, but the limit is {MAX_VALUE}: store it elsewhere")
+            with self._changed:
+                self._turns.add_step(call, self._store.now())
             stored = self._store.put(call.name, text, cost)
         self._made_progress = True
         return self._convert(call, schema.read, stored) if schema else stored
@@ -647,6 +681,8 @@ def _raise_outcome(steps: Steps, problem: BaseException | None) -> None:
     outcome = steps.outcome(problem)
     if outcome is not None and outcome is not problem:
         raise outcome
+    if outcome is None:
+        steps.warn_of_skipped_step()
 
 
 def _holds(problem: BaseException | None, error: Exception, depth: int = 0) -> bool:

@@ -102,6 +102,17 @@ module Fairlead
     # Runs the block, unless an earlier run of the job has stored a step with this name. It returns the stored value, parsed from JSON.
     # Before it runs the block, it raises Paused if the worker is stopping or the job gives way. The queue needs the setting +steps+.
     #
+    # An error is not stored. So rescue an expected error inside the block, and return the outcome. If the handler rescues it and falls
+    # back to another step, the next run calls the block again, and both may take effect.
+    #
+    #   paid = message.step("card") do
+    #     charge_card
+    #     true
+    #   rescue CardDeclined
+    #     false
+    #   end
+    #   message.step("invoice") { send_invoice } unless paid
+    #
     # A new step first pays +cost+, and the job pauses until its budgets allow that. +used+ is called with the block's result, and returns
     # the real cost. If it fails, the step is stored with its declared cost, and the attempt fails. +used+ without +cost+ declares 0.
     def step(name, cost: nil, used: nil, &block)

@@ -5,7 +5,8 @@ require_relative "turns"
 
 module Fairlead
   class Steps
-    # The part of Steps that blocks a sleep or a wait: until it is over or pauses the job, and then until its turn.
+    # The part of Steps that blocks a sleep or a wait: until it is over or pauses the job, and then until its turn. A stored
+    # step waits for its turn too.
     module Blocking
       private
 
@@ -60,9 +61,19 @@ module Fairlead
         end
       end
 
+      # Blocks a stored step until the sleeps and waits with earlier outcomes have returned.
+      def await_rivals(turn)
+        undecided = -> { @lock.synchronize { @turns.undecided?(turn.call, @store.now) } }
+        or_fault("the job's steps cannot be read") { @reading.synchronize { read_steps if undecided.call } } if undecided.call
+        turn.arrived = Duration.now
+        while (wait = @lock.synchronize { time_to_turn(turn, :take_step) }).positive?
+          Kernel.sleep(wait)
+        end
+      end
+
       # Returns how long a held call should wait before it asks again, or 0 if it may return. The caller holds the lock.
-      def time_to_turn(turn)
-        wait = left_behind? ? 0.0 : @turns.take(turn, Duration.now, branched: branches?, limit: time_to_spare)
+      def time_to_turn(turn, take = :take)
+        wait = left_behind? ? 0.0 : @turns.public_send(take, turn, Duration.now, branched: branches?, limit: time_to_spare)
         wait.positive? && interrupted? ? raise(interruption) : wait # the earlier call can then no longer begin
       end
 

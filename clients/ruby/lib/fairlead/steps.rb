@@ -62,14 +62,9 @@ module Fairlead
     def run(name, cost, &block)
       raise ArgumentError, "step #{name.inspect} needs a block" unless block
 
-      track(name) do |step|
-        stored.fetch(step.name) do
-          check_new(step.name)
-          charge(step.name, cost)
-          value = inside(step, &block)
-          amount, error = cost.actual(step.name, value)
-          save(step.name, value, amount).tap { fault(error) if error }
-        end
+      track(name, timer: false) do |step|
+        turn = step.new_turn
+        stored.fetch(step.name) { compute(step, cost, &block) }.tap { await_rivals(turn) }
       end
     end
 
@@ -121,6 +116,9 @@ module Fairlead
       @pause && { pause: @pause.kind, no_work: (true if @pause.wake_at != AT_ONCE && !@worked) }.compact
     end
 
+    # Returns the names of the stored steps that this run has not called, the oldest first.
+    def uncalled = @lock.synchronize { @turns.uncalled }
+
     def interrupted? = !(@fault || @pause).nil?
     def paused? = @fault.nil? && !@pause.nil?
 
@@ -168,8 +166,8 @@ module Fairlead
     def left_behind? = @ended && Fiber.current != @handler_fiber
 
     # Counts a step, a sleep or a wait as under way while the block runs. A signal may have the same name as a step.
-    def track(name, kind = "step")
-      step = start(name, kind)
+    def track(name, kind = "step", timer: true)
+      step = start(name, kind, timer)
       yield step
     rescue Paused
       finish(step)
@@ -179,7 +177,7 @@ module Fairlead
       finish(step)
     end
 
-    def start(given, kind)
+    def start(given, kind, timer)
       step = Running.new(kind, valid_name(given, kind), Thread.current, Fiber.current_scheduler.nil?)
       @lock.synchronize do
         raise interruption if interrupted?
@@ -189,6 +187,7 @@ module Fairlead
         @branched = @running.any? || (!@handler_fiber.nil? && Fiber.current != @handler_fiber)
         @unanswered = nil
         @names[[kind, step.name]] = @running[step] = true
+        @turns.enter(step.call, timer:)
       end
       step
     end
@@ -198,7 +197,7 @@ module Fairlead
         @changed_at = Duration.now
         next unless @running.delete(step)
 
-        @turns.leave(step.call) if @names[step.call] # otherwise the name may be used again
+        @turns.leave(step.call, free: !@names[step.call])
         @changed.broadcast
       end
     end
@@ -221,6 +220,15 @@ module Fairlead
     def fiber_locals = Fiber.respond_to?(:[]) ? Fiber : Thread.current
 
     def stored = or_fault("the job's steps cannot be read") { earlier }
+
+    # Runs the block of a new step, and returns its stored value.
+    def compute(step, cost, &)
+      check_new(step.name)
+      charge(step.name, cost)
+      value = inside(step, &)
+      amount, error = cost.actual(step.name, value)
+      save(step.name, value, amount).tap { fault(error) if error }
+    end
 
     # A job gives way only once it has stored a step in this run. Otherwise it could lose its slot again and again without progress.
     def check_new(name)
@@ -260,6 +268,7 @@ module Fairlead
       json = Report.encode("the value of step #{name.inspect}", value, Float::INFINITY)
       size = json.bytesize
       fault(Reject.new("the value of step #{name.inspect} has #{size} bytes as JSON, but the limit is #{MAX_VALUE}")) if size > MAX_VALUE
+      @lock.synchronize { @turns.add_step(["step", name], @store.now) }
       or_fault("step #{name.inspect} was not stored") { @store.write(@message, name, json, cost) }.tap { @advanced = true }
     rescue ArgumentError => e
       fault(e)

@@ -1,5 +1,6 @@
 # frozen_string_literal: true
 
+require_relative "rivalry"
 require_relative "waking"
 
 module Fairlead
@@ -8,6 +9,8 @@ module Fairlead
   #
   # A call is named by its kind and its name. Outcomes have a Time, and all other times are monotonic.
   class Turns
+    include Rivalry
+
     # The client cannot see what a thread or fiber does between its steps. It assumes that no branch of the handler can go on once no
     # step has been under way for a grace period.
     BRANCH_GRACE = 1.0 # seconds, if the handler is known to have several branches
@@ -15,7 +18,7 @@ module Fairlead
     HEAD_START = 0.1 # seconds in which the winner of a race can report its result, before the next sleep or wait ends
     POLL = 0.002 # seconds between the checks of a held call, for each call ahead of it
 
-    # A sleep or a wait that wants to return. +began+ is when it was called, and +arrived+ when it had its outcome.
+    # A call that wants to return. +began+ is when it was called, and +arrived+ when it had its outcome.
     Turn = Struct.new(:call, :branch, :began, :arrived)
 
     def initialize
@@ -26,6 +29,11 @@ module Fairlead
       @last_branch = nil # of the latest turn
       @last_at = -Float::INFINITY
       @streak = 0 # how many turns in a row have gone to calls that were already under way
+      @steps = {} # like @pending, for the stored steps that are not known to be sleeps
+      @under_way = {} # whether each call is a timer
+      @missed_rival = 0.0 # like @missed, between a step and a timer
+      @winners = {} # the branch and time of the latest turn of a timer (true) and of a step, the later one last
+      @alternations = 0 # how often the sort of the latest has changed
     end
 
     # Records the outcomes among a job's steps. Any step whose value is a time may be a sleep.
@@ -34,7 +42,9 @@ module Fairlead
       steps.each_with_index do |step, index|
         stored_at = [stored_at, step.at].compact.max # the order of the list counts, even if a clock went back
         over_at = step.signal ? stored_at : waking_time(step.value)
-        expect([step.signal ? "signal" : "step", step.name], [stored_at, over_at].max, index) if over_at
+        call = [step.signal ? "signal" : "step", step.name]
+        add_step(call, stored_at, index) unless step.signal
+        expect(call, [stored_at, over_at].max, index) if over_at && @under_way[call] != false
       end
     end
 
@@ -51,11 +61,10 @@ module Fairlead
       @held.insert(@held.index { |other| before?(turn.call, other) } || @held.size, turn.call)
     end
 
-    # Records that a step, a sleep or a wait has ended.
-    def leave(call)
-      @ended[call] = true
-      @pending.delete(call)
-      @held.delete(call)
+    # Records that a step, a sleep or a wait has ended. The name of a sleep that was not valid is +free+ to be used again.
+    def leave(call, free: false)
+      @ended[call] = !free
+      [@pending, @held, @steps, @under_way].each { |calls| calls.delete(call) }
     end
 
     # Gives a held call its turn and returns 0, or else returns the seconds after which it should ask again. It waits at most +limit+
@@ -64,13 +73,15 @@ module Fairlead
       return POLL * @held.index(turn.call) unless @held.first == turn.call
 
       grace = grace_for(turn.call, branched)
-      wait = [[time_for_earlier(turn, grace) - now, limit].min, end_of_head_start(turn) - now].max
+      wait = wait_for_rivals(turn, now, branched, limit)
+      wait = [[time_for_earlier(turn, grace) - now, limit].min, end_of_head_start(turn) - now].max if wait.zero?
       return [wait, POLL].min if wait.positive?
 
       @missed = [@missed, grace].max
       @streak = turn.began < @last_at ? @streak + 1 : 1
       @last_branch = turn.branch
       @last_at = now
+      note_winner(turn, now, branched)
       leave(turn.call)
       0.0
     end

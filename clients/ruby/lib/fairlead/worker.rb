@@ -8,6 +8,7 @@ require_relative "helper_process"
 require_relative "kinds"
 require_relative "outcome"
 require_relative "running_delivery"
+require_relative "skipped_steps"
 
 module Fairlead
   # A capsule, and the block that handles its jobs. Each job runs in a new thread, so no thread-local value reaches a later job.
@@ -41,6 +42,7 @@ module Fairlead
       @helper = helper
       @events = Queue.new
       @failures = FailureLog.new
+      @skipped_steps = SkippedSteps.new
       @stopping = false
       validate
     end
@@ -114,7 +116,11 @@ module Fairlead
     # the message.
     def enter(depth, message)
       steps = message.step_run if message.is_a?(Message)
-      steps ? steps.enforce { invoke(depth, message) } : invoke(depth, message)
+      return invoke(depth, message) unless steps
+
+      result = steps.enforce { invoke(depth, message) }
+      @skipped_steps.warn(message, steps.uncalled) if depth.zero? && !message.handled_failure
+      result
     end
 
     def invoke(depth, message)
