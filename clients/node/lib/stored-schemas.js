@@ -30,7 +30,8 @@ async function validateStored(schema, value, refuse) {
         changed = true;
         return BigInt(`${leaf}`);
       });
-      const accepted = changed && await validate(schema, converted, refuse).then((parsed) => ({ parsed }), () => undefined);
+      if (!changed) continue;
+      const accepted = await validate(schema, converted, refuse).then((parsed) => ({ parsed }), () => undefined);
       if (accepted) return accepted.parsed;
     }
     throw error;

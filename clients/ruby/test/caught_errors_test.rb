@@ -61,15 +61,21 @@ class CaughtErrorsTest < Minitest::Test
 
   def charge_or_invoice(**options) = charge(**options) || step("invoice")
 
+  def sleeps(**options) = charge_or_invoice(**options) && nap && step("ship")
+  def waits = [charge || @message.wait_for("transfer", timeout: "1h"), step("ship")]
+  def ships = charge_or_invoice && step("ship")
+  def crashes = charge_or_invoice && (@message.attempt > 1 || raise("the run is cut off")) && step("ship")
+  def retries = (0..).find { |n| charge("try-#{n}") || !nap("backoff-#{n}") } && nap
+
   def test_an_error_must_be_rescued_inside_its_step
     twice = ["invoice ship", "invoice card ship", "invoice"]
     [
-      [-> { charge_or_invoice && nap && step("ship") }, { card: 1 }, *twice],
-      [-> { [charge || @message.wait_for("transfer", timeout: "1h"), step("ship")] }, { card: 1 }, "ship", "card ship", nil],
-      [-> { charge_or_invoice && step("ship") }, { card: 1, ship: 2 }, *twice],
-      [-> { charge_or_invoice && (@message.attempt > 1 || raise("the run is cut off")) && step("ship") }, { card: 1 }, *twice],
-      [-> { (0..).find { |n| charge("try-#{n}") || !nap("backoff-#{n}") } && nap }, { card: 2 }, "card", "card card", "backoff-0"],
-      [-> { charge_or_invoice(caught: DECLINE_TESTS.first) && nap && step("ship") }, { card: 1 }, *twice]
+      [-> { sleeps }, { card: 1 }, *twice],
+      [-> { waits }, { card: 1 }, "ship", "card ship", nil],
+      [-> { ships }, { card: 1, ship: 2 }, *twice],
+      [-> { crashes }, { card: 1 }, *twice],
+      [-> { retries }, { card: 2 }, "card", "card card", "backoff-0"],
+      [-> { sleeps(caught: DECLINE_TESTS.first) }, { card: 1 }, *twice]
     ].each do |program, failures, inside, outside, skipped|
       assert_equal [inside, []], [effects(failures, inside: true, &program), warnings]
       assert_equal outside, effects(failures, &program)
@@ -89,18 +95,19 @@ class CaughtErrorsTest < Minitest::Test
     assert_equal "page-1 page-0 index", effects({ "page-0" => 2 }) { index && raise(Fairlead::Snooze, 1) }
   end
 
+  def mails(decline) = charge_or_invoice(caught: decline) && 6.times { |n| nap("nap-#{n}") && step("mail-#{n}") } && step("ship")
+  def decides_later(decline) = error_of { step("card") }.then { |error| step("log") && nap && step(decline.call(error) ? "invoice" : "refund") }
+
+  def rejects(decline)
+    act("mark") && step("refund") && raise(Fairlead::Reject) unless decline.call(error_of { step("card") })
+
+    step("invoice") && nap && step("ship")
+  end
+
   def test_every_run_gets_the_error_as_it_is
-    DECLINE_TESTS.each do |decline|
-      {
-        "invoice mail-0 mail-1 mail-2 mail-3 mail-4 mail-5 ship" => lambda {
-          charge_or_invoice(caught: decline) && 6.times { |n| nap("nap-#{n}") && step("mail-#{n}") } && step("ship")
-        },
-        "invoice ship" => lambda {
-          act("mark") && step("refund") && raise(Fairlead::Reject) unless decline.call(error_of { step("card") })
-          step("invoice") && nap && step("ship")
-        },
-        "log invoice" => -> { error_of { step("card") }.then { |error| step("log") && nap && step(decline.call(error) ? "invoice" : "refund") } }
-      }.each { |want, program| assert_equal [want, []], [effects({ card: ALWAYS }, &program), warnings] }
+    programs = { mails: "invoice mail-0 mail-1 mail-2 mail-3 mail-4 mail-5 ship", rejects: "invoice ship", decides_later: "log invoice" }
+    DECLINE_TESTS.product(programs.to_a) do |decline, (program, want)|
+      assert_equal [want, []], [effects({ card: ALWAYS }) { send(program, decline) }, warnings]
     end
   end
 

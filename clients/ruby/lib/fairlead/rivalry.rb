@@ -56,7 +56,7 @@ module Fairlead
         return Float::INFINITY if earlier.any? { |other, _| @under_way.key?(other) }
 
         # The step has ended during the sleep, or after it.
-        likely = earlier.any? { |other, place| timer ? place.last > own.last : @steps.key?(other) && @steps[other] != place }
+        likely = earlier.any? { |other, place| timer ? place.last > own.last : @steps.fetch(other, place) != place }
         return branched ? BRANCH_GRACE : LONE_GRACE if likely
 
         branched && earlier.any? ? LONE_GRACE : 0.0
