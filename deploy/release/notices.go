@@ -17,11 +17,14 @@ const noticesName = "THIRD_PARTY_NOTICES.txt"
 const noticesHeader = `Fairlead is licensed under the Apache License 2.0. Its binary also contains the software of others.
 This file has their licences and notices.
 
-Fairlead has changed nats-server with three patches, which are in the folder deploy/release of Fairlead's source:
+Fairlead has changed nats-server with four patches, which are in the folder deploy/release of Fairlead's source:
 
 - nats-server.patch changes one line of server/filestore.go, so that deleted messages do not return after a crash.
-- nats-server-shared-syncs.patch lets waiting writes share one sync. It changes filestore.go, jetstream_api.go and
-  stream.go in the folder server, and adds filestore_sharedsync.go and stream_sharedsync.go.
+- nats-server-shared-syncs.patch lets waiting writes share one sync, and removes the records of a failed sync. It changes
+  filestore.go, jetstream_api.go and stream.go in the folder server, and adds filestore_sharedsync.go and
+  stream_sharedsync.go.
+- nats-server-synced-removals.patch changes server/filestore.go and server/stream.go, so that a confirmed removal survives
+  a power cut.
 - nats-server-due-schedules.patch changes server/scheduler.go, so that many due schedules do not stall the server.
 
 The container images also contain Mozilla's list of root certificates, under the Mozilla Public License 2.0

@@ -30,7 +30,8 @@ func buildPlain(t *testing.T, patched, verb string, args ...string) *buildinfo.B
 	return info
 }
 
-func TestThePatchOfNATSForSharedSyncsWorksAndIsStillNeeded(t *testing.T) {
+// The two patches share their tests, because both need a traced server.
+func TestThePatchOfNATSForSharedSyncsAndThatForRemovalsWorkAndAreStillNeeded(t *testing.T) {
 	if _, err := exec.LookPath("strace"); err != nil && os.Getenv("CI") == "" {
 		t.Skip("strace is not installed")
 	}
@@ -47,6 +48,14 @@ func TestThePatchOfNATSForSharedSyncsWorksAndIsStillNeeded(t *testing.T) {
 	for _, writes := range []string{"publishes", "deletes", "schedules"} {
 		if !regexp.MustCompile(`100 ` + writes + ` took \d{3} syncs`).Match(out) {
 			t.Errorf("%s\nIf the server shares the syncs of %s without nats-server-shared-syncs.patch, remove that part of the patch", out, writes)
+		}
+	}
+	for test, x := range map[string]struct{ fault, part string }{
+		"TestAFailedSyncLeavesNoHoleBeforeLaterJobs": {"is lost", "the cut after a failed sync from nats-server-shared-syncs.patch"},
+		"TestAConfirmedRemovalSurvivesAPowerCut":     {"removed messages have returned", "nats-server-synced-removals.patch"},
+	} {
+		if out, _ := exec.Command(plain, "-test.run=^"+test+"$").CombinedOutput(); !strings.Contains(string(out), x.fault) {
+			t.Errorf("%s\nIf the stock server passes %s, remove %s", out, test, x.part)
 		}
 	}
 }

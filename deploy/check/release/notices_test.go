@@ -23,7 +23,7 @@ func TestTheNoticesCoverTheBinary(t *testing.T) {
 		t.Fatal(err)
 	}
 	wanted := []string{"\nGo " + strings.TrimPrefix(info.GoVersion, "go") + ": LICENSE\n", "\nuplot, in the dashboard: LICENSE.txt\n", ": NOTICE\n"}
-	wanted = append(wanted, "Fairlead has changed nats-server", "nats-server.patch", "nats-server-shared-syncs.patch", "nats-server-due-schedules.patch")
+	wanted = append(wanted, "Fairlead has changed nats-server", "nats-server.patch", "nats-server-shared-syncs.patch", "nats-server-due-schedules.patch", "nats-server-synced-removals.patch")
 	for _, module := range info.Deps {
 		wanted = append(wanted, "\n"+module.Path+" "+module.Version+": ")
 	}

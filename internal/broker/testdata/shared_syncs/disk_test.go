@@ -2,6 +2,7 @@ package sharedsyncs
 
 import (
 	"encoding/hex"
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -74,14 +75,50 @@ type file struct {
 }
 
 // disk follows the files of one folder through a trace. It assumes the worst: a file is removed or replaced at once,
-// but written or created only by a sync.
+// but written or created only by a sync. See also undoRemovals.
 type disk struct {
-	folder string
-	files  map[string]*file
+	folder   string
+	files    map[string]*file
+	unlinked map[string]*file // since the last sync of the folder
+	replaced map[string]*file // the files of a folder that was renamed since the last sync of its parent
+}
+
+// undoRemovals brings back the files whose removal no sync has covered.
+func (d *disk) undoRemovals() {
+	if d.replaced != nil {
+		d.files = d.replaced
+	}
+	for path, f := range d.unlinked {
+		if d.files[path] == nil {
+			d.files[path] = f
+		}
+	}
+}
+
+// applyToFolder follows the calls with which a purge replaces the whole folder, and the syncs of folders.
+func (d *disk) applyToFolder(c call) {
+	switch renames := strings.HasPrefix(c.name, "rename"); {
+	case renames && c.texts[0] == d.folder:
+		d.replaced = maps.Clone(d.files)
+		maps.DeleteFunc(d.files, func(path string, _ *file) bool { return filepath.Dir(path) == d.folder })
+	case renames && c.texts[1] == d.folder:
+		moved := map[string]*file{}
+		for path, f := range d.files {
+			moved[filepath.Join(d.folder, filepath.Base(path))], f.listed = f, false
+		}
+		d.files = moved
+	case c.ended && c.path == filepath.Dir(d.folder):
+		d.replaced = nil
+	case c.ended && c.path == d.folder:
+		clear(d.unlinked)
+		for _, f := range d.files {
+			f.listed = true
+		}
+	}
 }
 
 func readDisk(t *testing.T, folder string) *disk {
-	d := &disk{folder, map[string]*file{}}
+	d := &disk{folder: folder, files: map[string]*file{}, unlinked: map[string]*file{}}
 	entries, err := os.ReadDir(folder)
 	check(t, err)
 	for _, e := range entries {
@@ -98,11 +135,7 @@ func (d *disk) apply(c call) {
 	if slices.Contains([]string{"openat", "truncate", "renameat", "renameat2", "unlinkat"}, c.name) {
 		path = c.texts[0]
 	}
-	if path == d.folder && c.ended {
-		for _, f := range d.files {
-			f.listed = true
-		}
-	}
+	d.applyToFolder(c)
 	if d.files[path] == nil && filepath.Dir(path) == d.folder && strings.Contains(c.rest, "O_CREAT") {
 		d.files[path] = &file{}
 	}
@@ -134,6 +167,7 @@ func (d *disk) apply(c call) {
 		d.files[c.texts[1]], f.listed = f, true
 		delete(d.files, path)
 	case "unlinkat":
+		d.unlinked[path] = f
 		delete(d.files, path)
 	}
 	if f.direct {
@@ -149,6 +183,12 @@ var tears = []struct {
 	{"nothing", func([]byte) []byte { return nil }},
 	{"the first half", func(tail []byte) []byte { return tail[:len(tail)/2] }},
 	{"the second half", func(tail []byte) []byte { return append(make([]byte, len(tail)/2), tail[len(tail)/2:]...) }},
+	{"all but a few in the middle", func(tail []byte) []byte {
+		torn := slices.Clone(tail)
+		clear(torn[len(tail)/3 : min(len(tail), len(tail)/3+16)])
+		return torn
+	}},
+	{"all", func(tail []byte) []byte { return tail }}, // as after a kill
 }
 
 // cut writes what a power cut leaves into another folder.

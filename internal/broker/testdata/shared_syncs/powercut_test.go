@@ -2,10 +2,12 @@ package sharedsyncs
 
 import (
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -76,6 +78,21 @@ func (h *history) judge(c *client, s shown) error {
 		if contents[seq] != "" {
 			return fmt.Errorf("message %d has returned after its delete was confirmed", seq)
 		}
+	}
+	return checkFiredSchedules(contents)
+}
+
+// checkFiredSchedules returns an error if more schedules would fire a second time than on a stock server. That has at
+// most one whose due message is stored, and which is not yet removed.
+func checkFiredSchedules(contents map[uint64]string) error {
+	subjects, repeats := slices.Collect(maps.Values(contents)), 0
+	for _, subject := range subjects {
+		if strings.HasPrefix(subject, "s.due.") && slices.Contains(subjects, "s.at."+nameOf(subject)) {
+			repeats++
+		}
+	}
+	if repeats > 1 {
+		return fmt.Errorf("%d schedules would fire twice", repeats)
 	}
 	return nil
 }

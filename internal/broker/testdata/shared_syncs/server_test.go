@@ -1,4 +1,5 @@
-// Package sharedsyncs tests deploy/release/nats-server-shared-syncs.patch. It needs only NATS and strace:
+// Package sharedsyncs tests nats-server-shared-syncs.patch and nats-server-synced-removals.patch in deploy/release. It
+// needs only NATS and strace:
 //
 //	deploy/release/build --test ./internal/broker/testdata/shared_syncs
 package sharedsyncs
@@ -28,7 +29,7 @@ const (
 	blocks = "jetstream/$G/streams/S/msgs"
 )
 
-// TestMain runs a server instead of the tests if SERVE names a store. That server ends with its standard input.
+// TestMain runs a server instead of the tests if SERVE names a store. That server shuts down when its standard input ends.
 func TestMain(m *testing.M) {
 	dir := os.Getenv("SERVE")
 	if dir == "" {
@@ -37,6 +38,7 @@ func TestMain(m *testing.M) {
 	s := serve(&server.Options{StoreDir: dir, SyncAlways: true, Host: "127.0.0.1", Port: -1})
 	fmt.Println(os.Getpid(), s.ClientURL())
 	_, _ = io.Copy(io.Discard, os.Stdin)
+	s.Shutdown()
 }
 
 func serve(o *server.Options) *server.Server {
@@ -65,6 +67,8 @@ type client struct {
 	*nats.Conn
 	js   nats.JetStreamContext
 	stop func()
+	// shutDown ends a traced server cleanly, which writes its index.
+	shutDown func()
 }
 
 func connect(t *testing.T, url string, stop func(), options ...nats.Option) *client {
@@ -72,7 +76,7 @@ func connect(t *testing.T, url string, stop func(), options ...nats.Option) *cli
 	check(t, err)
 	js, err := nc.JetStream(nats.MaxWait(timeout))
 	check(t, err)
-	c := &client{t, nc, js, sync.OnceFunc(func() { nc.Close(); stop() })}
+	c := &client{t: t, Conn: nc, js: js, stop: sync.OnceFunc(func() { nc.Close(); stop() })}
 	t.Cleanup(c.stop)
 	return c
 }
@@ -89,7 +93,7 @@ func trace(t *testing.T, dir string, options ...string) (c *client, file string)
 	file = filepath.Join(t.TempDir(), "trace")
 	cmd := exec.Command("strace", append(options, "-f", "--seccomp-bpf", "-y", "-xx", "-s", "4000000", "-o", file, os.Args[0])...)
 	cmd.Env, cmd.Stderr = append(os.Environ(), "SERVE="+dir), os.Stderr
-	_, err := cmd.StdinPipe()
+	in, err := cmd.StdinPipe()
 	check(t, err)
 	out, err := cmd.StdoutPipe()
 	check(t, err)
@@ -98,7 +102,10 @@ func trace(t *testing.T, dir string, options ...string) (c *client, file string)
 	var url string
 	_, err = fmt.Fscanln(bufio.NewReader(out), &pid, &url)
 	check(t, err)
-	return connect(t, url, func() { _ = syscall.Kill(pid, syscall.SIGKILL); _ = cmd.Wait() }), file
+	end := func() { _ = syscall.Kill(pid, syscall.SIGKILL) }
+	c = connect(t, url, func() { end(); _ = cmd.Wait() })
+	c.shutDown = func() { end = func() { _ = in.Close() }; c.stop() }
+	return c, file
 }
 
 // create makes the stream S, which republishes its messages on notice.>.
@@ -109,7 +116,8 @@ func (c *client) create(config nats.StreamConfig, schedules bool) {
 	request, err := json.Marshal(struct {
 		nats.StreamConfig
 		Schedules bool `json:"allow_msg_schedules"`
-	}{config, schedules})
+		Batches   bool `json:"allow_atomic"`
+	}{config, schedules, true})
 	check(c.t, err)
 	answer, err := c.Request("$JS.API.STREAM.CREATE.S", request, timeout)
 	check(c.t, err)
