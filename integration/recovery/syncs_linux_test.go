@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -114,7 +115,9 @@ func TestAnAgentMeasuresAgainAtEachReconnect(t *testing.T) {
 	}
 
 	server.Restart(func() { server.Binary, server.Flags = program, flags })
-	harness.Equal(t, "the risk", atRisk(a), api.RiskNothing)
+	if risk := atRisk(a); risk != api.RiskUnknown && os.Getenv("NATS_SERVER_BINARY") == "" { // only a patched server proves its syncs
+		t.Errorf("the risk is %s", risk)
+	}
 	harness.Equal(t, "a warning", a.HasWarning(refusal), false)
 
 	server.Restart(func() { server.Binary, server.Flags = "", nil })
@@ -140,8 +143,54 @@ func TestAClusterThatDoesNotSyncGetsNoNewQueue(t *testing.T) {
 		t.Errorf("validate, which may create no stream: exit code %d\n%s", code, stderr)
 	}
 	harness.Equal(t, "the streams", fmt.Sprint(streamNames(c.NATSServer)), "[KV_fairlead]")
-	i.MustSetUp(t)
-	harness.Equal(t, "the risk of a queue that exists", atRisk(harness.StartAgent(t, userSettings(c.URL, yaml))), api.RiskUnknown)
+}
+
+func TestEveryAgentWarnsOfAClusterThatDoesNotSyncAndServesIt(t *testing.T) {
+	harness.Parallel(t)
+	c := harness.StartCluster(t)
+	const yaml = "queues: [{name: a, storage: {type: memory}}, {name: q, storage: {replicas: 3}}]\n"
+	harness.NewIdentity(t, "url: ["+c.URL+"]", yaml).MustSetUp(t)
+	start := func(id string, flags ...string) *harness.Agent {
+		s := userSettings(c.URL, yaml)
+		s.ID, s.Flags = id, flags
+		return harness.StartAgent(t, s)
+	}
+	wantWarning := func(a *harness.Agent) {
+		t.Helper()
+		harness.Eventually(t, "the status and the log warn", harness.Timeout, func() bool {
+			var s api.AgentStatus
+			a.Get("/v1/status", &s)
+			return a.HasWarning(refusal) && strings.Contains(a.Stderr.String(), "NATS does not sync its writes") &&
+				slices.ContainsFunc(s.Durability, func(d api.Durability) bool { return d.AtRisk == api.RiskRecentWrites })
+		})
+		a.Publish("q", "it serves")
+	}
+	leader := start("leader")
+	wantWarning(leader)
+	other := start("other")
+	wantWarning(other)
+	other.Stop()
+	leader.Stop()
+	harness.Equal(t, "a temporary stream is left", strings.Contains(fmt.Sprint(streamNames(c.NATSServer)), "SYNC"), false)
+	wantWarning(start("cannot-measure", "--no-setup"))
+}
+
+// A file system in user space makes each write as slow as a sync.
+func TestSlowWritesProveNoSyncs(t *testing.T) {
+	harness.Parallel(t)
+	harness.NeedStrace(t)
+	server := harness.StartNATS(t)
+	server.Restart(func() {
+		server.Binary, server.Flags = "strace", []string{"-D", "-f", "--seccomp-bpf", "-o", os.DevNull, "-e", "trace=pwrite64", "-e", "inject=pwrite64:delay_enter=200", harness.NATSBinary}
+	})
+	a := harness.StartAgent(t, userSettings(server.URL, oneQueue))
+	harness.Equal(t, "the risk", atRisk(a), api.RiskUnknown)
+	harness.Equal(t, "the warnings", fmt.Sprint(a.Warnings()), "[]")
+}
+
+func TestReleasedServerProvesItsSyncs(t *testing.T) {
+	needReleasedBinary(t)
+	harness.Equal(t, "the risk", atRisk(harness.StartAgent(t, userSettings(startSyncing(t).URL, oneQueue))), api.RiskNothing)
 }
 
 func TestTheShippedPermissionsAllowTheMeasurement(t *testing.T) {

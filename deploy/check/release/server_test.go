@@ -31,7 +31,7 @@ func TestTheEmbeddedServerOfTheRelease(t *testing.T) {
 	tests := []string{
 		"TestReleasedAndSourceBuildsShareAStore", "TestReleasedBuildKeepsDelayedJobsDeletedThroughAKill", "TestAFullDiskGetsNoPurge",
 		"TestARestoreReplacesStreamsThatFillTheAccountOfACluster",
-		"TestReleasedServerSharesTheSyncsOfBulkOperations", "TestReleasedServerSharesTheSyncsOfDueJobs",
+		"TestReleasedServerSharesTheSyncsOfBulkOperations", "TestReleasedServerSharesTheSyncsOfDueJobs", "TestReleasedServerProvesItsSyncs",
 	}
 	recovery := exec.CommandContext(t.Context(), "go", "test", "-tags=long", "-count=1", "-v", "-run", "^("+strings.Join(tests, "|")+")$", "./integration/recovery")
 	recovery.Dir = repository

@@ -68,7 +68,7 @@ func (s *Streams) measureInBucket(ctx context.Context) (Syncs, error) {
 	}
 	info := stream.CachedInfo()
 	if info.Config.Replicas > 1 || isUnreplicatedInCluster(info) {
-		return SyncsUnknown, errClustered
+		return SyncsUnknown, ErrClustered
 	}
 	if err := s.checkMeasurable(info.Config); err != nil {
 		return SyncsUnknown, err
@@ -78,7 +78,7 @@ func (s *Streams) measureInBucket(ctx context.Context) (Syncs, error) {
 	}
 	// Each write is a delete marker. So no reader sees a record, and NATS adds no marker of its own when the write expires.
 	marker := nats.Header{"KV-Operation": {"PURGE"}, headers.TTL: {syncRecordTTL.String()}}
-	return s.measure(ctx, syncProbe{prefix: "$KV." + s.names.Bucket() + ".sync.", header: marker, storedTimes: s.timesInBucket})
+	return syncProbe{prefix: "$KV." + s.names.Bucket() + ".sync.", header: marker, write: s.writeBurst, storedTimes: s.timesInBucket}.measure(ctx)
 }
 
 // timesInBucket reads timestamps through a watch, because most agents may not read the bucket's messages directly.
@@ -167,7 +167,7 @@ func (s *Streams) tryTemporaryStream(ctx context.Context) (Syncs, error) {
 	if err := s.checkMeasurable(stream.CachedInfo().Config); err != nil {
 		return SyncsUnknown, err
 	}
-	return s.measure(ctx, syncProbe{prefix: s.names.SyncCheckPrefix(), storedTimes: s.timesInTemporaryStream})
+	return syncProbe{prefix: s.names.SyncCheckPrefix(), write: s.writeBurst, storedTimes: s.timesInTemporaryStream}.measure(ctx)
 }
 
 func (s *Streams) timesInTemporaryStream(ctx context.Context, writes []probeWrite) ([]time.Time, error) {

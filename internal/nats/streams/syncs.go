@@ -19,12 +19,15 @@ import (
 // a server stamps a message, writes it, syncs it if it does so at all, and only then stamps the next. So one short gap
 // between two timestamps proves that there was no sync. Load can only make a gap longer.
 //
-// Only overwrites count, because a server may let the first writes of several subjects share a sync.
+// Only overwrites count for that, because the patched server lets the first writes of several subjects share a sync.
+//
+// Long gaps alone prove nothing, because a file system in user space makes writes slow without any sync. Only fast first
+// writes before slow overwrites show that the time goes into syncs. A stock server never writes in that way.
 
 const (
 	// syncKeys is the number of writes in one burst.
 	syncKeys = 16
-	// A gap below unsyncedGap is too short for any disk. A server whose gaps all reach syncedGap counts as one that syncs.
+	// A gap below unsyncedGap is too short for any disk. A burst whose gaps all reach syncedGap may have had syncs.
 	unsyncedGap = 10 * time.Microsecond
 	syncedGap   = 60 * time.Microsecond
 	// maxBursts limits the bursts of a measurement whose gaps lie between those two, as they can on a busy machine.
@@ -58,11 +61,11 @@ const (
 var ErrMeasureLater = errors.New("NATS is not ready for a measurement")
 
 // MaxRemeasurements is how often a measurement that fails with [ErrMeasureLater] is repeated before a queue is created
-// without a result. Agents do not measure a cluster again once its queues exist.
+// without a result. Once a cluster has its queues, a measurement only leads to a warning.
 const MaxRemeasurements = 2
 
-// errClustered means that the bucket cannot be used for a measurement, because it belongs to a cluster.
-var errClustered = errors.New("NATS runs as a cluster")
+// ErrClustered means that a measurement needs a temporary stream, because the bucket belongs to a cluster.
+var ErrClustered = errors.New("NATS runs as a cluster")
 
 // MeasureSyncs finds out whether NATS syncs each write. On a single server it writes to the coordination bucket. If
 // that is not possible, it uses a temporary stream, provided that mayCreate returns true. In a cluster, that stream
@@ -73,7 +76,7 @@ func (s *Streams) MeasureSyncs(ctx context.Context, mayCreate func() bool) (Sync
 	ctx, cancel := context.WithTimeout(ctx, syncCheckTimeout)
 	defer cancel()
 	syncs, err := s.measureInBucket(ctx)
-	if clustered := errors.Is(err, errClustered); err != nil && ctx.Err() == nil && !s.Fixed && mayCreate() {
+	if clustered := errors.Is(err, ErrClustered); err != nil && ctx.Err() == nil && !s.Fixed && mayCreate() {
 		if syncs, err = s.measureInTemporaryStream(ctx); clustered && syncs == SyncsAlways {
 			syncs = SyncsUnknown
 		}
@@ -88,6 +91,7 @@ func (s *Streams) MeasureSyncs(ctx context.Context, mayCreate func() bool) (Sync
 type syncProbe struct {
 	prefix string // of the subjects
 	header nats.Header
+	write  func(context.Context, []string, nats.Header) ([]probeWrite, error) // see writeBurst
 	// storedTimes returns the server's timestamps of the given writes, in the same order.
 	storedTimes func(context.Context, []probeWrite) ([]time.Time, error)
 }
@@ -113,21 +117,58 @@ func (s *Streams) checkMeasurable(c jetstream.StreamConfig) error {
 	return nil
 }
 
-// measure writes keys that nobody else uses, and judges the server by how fast it overwrites them.
-func (s *Streams) measure(ctx context.Context, p syncProbe) (Syncs, error) {
-	subjects, id := make([]string, syncKeys), rand.Text()[:12]
+// measure writes keys that nobody else uses, and judges the server by how fast it writes and overwrites them.
+func (p syncProbe) measure(ctx context.Context) (Syncs, error) {
+	keys := p.newKeys()
+	first, firstTimes, err := p.burst(ctx, keys)
+	if err != nil {
+		return SyncsUnknown, err
+	}
+	// The oldest key is never overwritten.
+	overwrites, err := p.judgeBursts(ctx, func() []string { return keys[1:] })
+	switch {
+	case err != nil || overwrites == SyncsUnknown:
+		return SyncsUnknown, err
+	case overwrites == SyncsLater:
+		// If that key is gone, another process has created the stream again, and the overwrites were first writes.
+		if _, err := p.storedTimes(ctx, first[:1]); err != nil {
+			return SyncsUnknown, err
+		}
+		return SyncsLater, nil
+	}
+	firstWrites, final := judgeTimes(firstTimes)
+	if !final {
+		firstWrites, err = p.judgeBursts(ctx, p.newKeys)
+	}
+	if firstWrites != SyncsLater {
+		return SyncsUnknown, err
+	}
+	return SyncsAlways, nil
+}
+
+// newKeys returns the subjects of syncKeys keys, and of one more.
+func (p syncProbe) newKeys() []string {
+	subjects, id := make([]string, syncKeys+1), rand.Text()[:12]
 	for i := range subjects {
 		subjects[i] = p.prefix + id + "-" + strconv.Itoa(i)
 	}
-	if _, err := s.writeBurst(ctx, subjects, p.header); err != nil {
-		return SyncsUnknown, err
+	return subjects
+}
+
+// burst writes to the subjects, and returns the writes with their timestamps.
+func (p syncProbe) burst(ctx context.Context, subjects []string) ([]probeWrite, []time.Time, error) {
+	writes, err := p.write(ctx, subjects, p.header)
+	if err != nil {
+		return nil, nil, err
 	}
+	times, err := p.storedTimes(ctx, writes)
+	return writes, times, err
+}
+
+// judgeBursts repeats a burst until its timestamps allow a final result, at most maxBursts times.
+func (p syncProbe) judgeBursts(ctx context.Context, subjects func() []string) (Syncs, error) {
 	for range maxBursts {
-		writes, err := s.writeBurst(ctx, subjects, p.header)
-		if err != nil {
-			return SyncsUnknown, err
-		}
-		times, err := p.storedTimes(ctx, writes)
+		_, times, err := p.burst(ctx, subjects())
 		if err != nil {
 			return SyncsUnknown, err
 		}

@@ -10,6 +10,7 @@
 //   - A definition takes effect in the queue's streams first, and in the capsules afterwards.
 //   - One goroutine applies all definitions, so an older definition never overwrites a newer one.
 //   - An agent does not begin to serve on a server that is proven not to sync, unless the configuration allows that.
+//     A cluster whose queues exist is the exception. It is measured in the background, and all agents warn of a failure.
 //   - A step that fails is retried until it succeeds, and the agent's status says why it fails.
 //
 // # Non-guarantees

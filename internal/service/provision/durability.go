@@ -22,6 +22,7 @@ import (
 // Its limits:
 //
 //   - A measurement shows only one server, so the risk of a cluster is reported as unknown unless that server fails it.
+//   - No measurement can prove the syncs of a stock server, so its risk is unknown too.
 
 // durabilityMonitor caches the storage settings and replica health of each queue's stream. It is safe for concurrent use.
 type durabilityMonitor struct {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -25,6 +26,8 @@ type syncCheck struct {
 	connectedAtStart bool         // set by Start
 	result           atomic.Int32 // a streams.Syncs
 	checked          atomic.Bool  // the server was measured once, or needs no measurement
+	clustered        atomic.Bool  // a measurement needs a temporary stream, so the agents share one result
+	watching         sync.Once    // starts watchCluster
 
 	// These describe the last measurement. Only the reconciler's main goroutine uses them.
 	at         time.Time // zero before the first
@@ -35,13 +38,26 @@ type syncCheck struct {
 	postponed int // how often errUnmeasured was returned; only that goroutine uses it
 }
 
-// Syncs returns whether the external server syncs each write, according to the latest measurement. It does not block.
-func (r *Reconciler) Syncs() streams.Syncs { return streams.Syncs(r.syncs.result.Load()) }
+// Syncs returns whether the external server syncs each write, according to the latest measurement. In a cluster, that
+// may be another agent's. It does not block.
+func (r *Reconciler) Syncs() streams.Syncs {
+	if r.clusterHasFailed() {
+		return streams.SyncsLater
+	}
+	return r.ownResult()
+}
 
-// SyncProblem returns [streams.ErrUnsynced] if the server is known not to sync, and the configuration does not allow
-// that. It does not block.
-func (r *Reconciler) SyncProblem() error {
-	if r.Syncs() == streams.SyncsLater && !r.node.Settings().NATS.AllowUnsynced {
+func (r *Reconciler) ownResult() streams.Syncs { return streams.Syncs(r.syncs.result.Load()) }
+
+// SyncProblem returns [streams.ErrUnsynced] if this agent has found that the server does not sync, and the configuration
+// does not allow that. Only that keeps an agent from serving. It does not block.
+func (r *Reconciler) SyncProblem() error { return r.objectionTo(r.ownResult()) }
+
+// SyncWarning is like [Reconciler.SyncProblem], but also for a failure that another agent has found in a cluster.
+func (r *Reconciler) SyncWarning() error { return r.objectionTo(r.Syncs()) }
+
+func (r *Reconciler) objectionTo(syncs streams.Syncs) error {
+	if syncs == streams.SyncsLater && !r.node.Settings().NATS.AllowUnsynced {
 		return streams.ErrUnsynced
 	}
 	return nil
@@ -139,8 +155,14 @@ func (r *Reconciler) measureSyncs(ctx context.Context, mayCreate bool) error {
 		r.node.Log.Debug("the syncs of NATS were not measured", "reason", err)
 	}
 	c.at, c.reconnects, c.answered, c.inBucket = time.Now(), connection.Reconnects, !errors.Is(err, streams.ErrMeasureLater), inBucket
-	if c.answered || r.Syncs() != streams.SyncsLater {
+	if c.answered || r.ownResult() != streams.SyncsLater {
 		c.result.Store(int32(result))
+	}
+	if c.answered {
+		c.clustered.Store(errors.Is(err, streams.ErrClustered) || !inBucket && mayCreate)
+	}
+	if c.clustered.Load() {
+		c.watching.Do(func() { r.node.Go(r.watchCluster) })
 	}
 	return nil
 }
