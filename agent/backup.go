@@ -27,18 +27,7 @@ type BackupSummary = backup.Summary
 //
 // On the disk of an embedded store, CreateBackup fails before it takes the room that new jobs need.
 func CreateBackup(ctx context.Context, cfg *config.Config, dir string, progress func(line string)) (BackupSummary, error) {
-	var running store.Dialer
-	connection := *cfg
-	if e := cfg.NATS.Embedded; e != nil && embedded.InUse(e.StoreDir) {
-		var err error
-		if running, err = store.Reach(e); err != nil {
-			return BackupSummary{}, err
-		}
-		connection.NATS.Embedded = nil
-	} else if e != nil && store.FolderOf(e).IsEmpty() {
-		return BackupSummary{}, fmt.Errorf("there is no store in %s, so there is nothing to back up: check nats.embedded.store_dir", store.FolderOf(e))
-	}
-	client, err := connectOnce(ctx, &connection, hclog.NewNullLogger(), running)
+	client, err := connectBesideAgent(ctx, cfg, "there is nothing to back up")
 	if err != nil {
 		return BackupSummary{}, err
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/fairlead/fairlead/config"
 	"github.com/fairlead/fairlead/internal/broker"
+	"github.com/fairlead/fairlead/internal/nats/embedded"
 	"github.com/fairlead/fairlead/internal/nats/streams"
 	"github.com/fairlead/fairlead/internal/records/group"
 	"github.com/fairlead/fairlead/internal/service/store"
@@ -51,6 +52,23 @@ func connectOnce(ctx context.Context, cfg *config.Config, log hclog.Logger, runn
 	}
 	client.Streams.ExpectEvents(cfg)
 	return client, nil
+}
+
+// connectBesideAgent is like connectOnce, but reaches an embedded server through the agent that runs it, if there is one.
+// It creates no store. The error for a missing one has the given consequence.
+func connectBesideAgent(ctx context.Context, cfg *config.Config, withoutStore string) (*broker.Client, error) {
+	var running store.Dialer
+	connection := *cfg
+	if e := cfg.NATS.Embedded; e != nil && embedded.InUse(e.StoreDir) {
+		var err error
+		if running, err = store.Reach(e); err != nil {
+			return nil, err
+		}
+		connection.NATS.Embedded = nil
+	} else if e != nil && store.FolderOf(e).IsEmpty() {
+		return nil, fmt.Errorf("there is no store in %s, so %s: check nats.embedded.store_dir", store.FolderOf(e), withoutStore)
+	}
+	return connectOnce(ctx, &connection, hclog.NewNullLogger(), running)
 }
 
 // Setup creates the streams and the coordination bucket as the NATS user in cfg, so that agents can run as a user

@@ -15,16 +15,16 @@ var errStoreDamaged = errors.New("the store is damaged: stop the NATS server, th
 
 func (a *app) storeCommand() *cobra.Command {
 	command := &cobra.Command{
-		Use:   "store check|repair",
+		Use:   "store check|repair|accept-loss",
 		Short: "Check or repair the files of a NATS server",
 		Long: `Check or repair the files of a NATS server. Run the command on the server's machine. FOLDER is the
 server's store_dir. The command works for a standalone NATS server, and for a server that is
-embedded in a Fairlead agent. The command does not connect to NATS. See docs/recovery.md for the
-whole procedure.`,
+embedded in a Fairlead agent. Only accept-loss connects to NATS, and takes no FOLDER. See
+docs/recovery.md for the whole procedure.`,
 		Example: `  fairlead store check /var/lib/nats
   fairlead store repair /var/lib/nats FL_Q_orders --server-stopped`,
 	}
-	command.AddCommand(a.storeCheckCommand(), a.storeRepairCommand())
+	command.AddCommand(a.storeCheckCommand(), a.storeRepairCommand(), a.storeAcceptLossCommand())
 	return command
 }
 

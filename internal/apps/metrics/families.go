@@ -118,7 +118,7 @@ var (
 	connected       = gauge("fairlead_broker_connected", "1 while NATS is connected.")
 	reconnects      = counter("fairlead_broker_reconnects_total", "Reconnections to NATS.")
 	replicas        = gauge("fairlead_unhealthy_replicas", "NATS replicas that are down or behind. The leader of a replicated queue reports it, so aggregate with max.", "queue", "state")
-	storeLost       = gauge("fairlead_store_lost", "1 for a day after the agent has noticed that NATS came back empty.")
+	storeLost       = gauge("fairlead_store_lost", "1 while the agent reports that NATS came back empty.")
 	readiness       = gauge("fairlead_ready", "1 while /readyz answers 200.")
 	draining        = gauge("fairlead_draining", "1 while the agent drains.")
 	warnings        = gauge("fairlead_warnings", "Warnings in the agent's status.")

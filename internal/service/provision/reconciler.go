@@ -27,6 +27,8 @@ import (
 type Options struct {
 	// NoSetup is true if the agent's NATS user may not create or change streams.
 	NoSetup bool
+	// Disposable is true if a lost store is not worth a report.
+	Disposable bool
 	// Fail is called with an error that must abort the agent's start. Failed must be closed after that call, or after
 	// any other fatal error.
 	Fail   func(error)
@@ -106,6 +108,7 @@ func (r *Reconciler) run() {
 	if !r.retry("queues", r.applyDefinitions) {
 		return
 	}
+	r.Witness.Serve()
 	close(r.ready)
 	r.node.Go(r.auditStreams)
 	tick := time.NewTicker(5 * time.Second) // stream problems last long, so a slow poll is enough

@@ -32,7 +32,7 @@ type socketDialer struct{ network, address string }
 // InProcessConn implements Dialer.
 func (d socketDialer) InProcessConn() (net.Conn, error) { return net.Dial(d.network, d.address) }
 
-// Socket lets "fairlead backup create" reach the embedded server of a running agent, without a port. Like the
+// Socket lets commands such as "fairlead backup create" reach the embedded server of a running agent, without a port. Like the
 // admin socket, it admits only root and the agent's user, who can already read the store's files.
 //
 // It lies in the store's folder, because the configuration identifies only that folder. The admin socket may be in a
@@ -133,7 +133,7 @@ func Reach(e *config.Embedded) (Dialer, error) {
 	if errors.Is(err, syscall.EINVAL) {
 		err = errors.New("the path of store_dir is too long for a socket")
 	}
-	return nil, fmt.Errorf("the store %s is in use, and the backup cannot connect to its embedded NATS server (%w): restart the agent if it is older than this command, or set nats.embedded.listen, or stop the agent", FolderOf(e), err)
+	return nil, fmt.Errorf("the store %s is in use, and this command cannot connect to its embedded NATS server (%w): restart the agent if it is older than this command, or set nats.embedded.listen, or stop the agent", FolderOf(e), err)
 }
 
 // localAddress returns the address to dial to reach a local listener. It replaces an empty or wildcard host with

@@ -1,24 +1,24 @@
 // Package witness notices that NATS has lost its store. An empty NATS looks like a first start, so only something outside
-// it can tell the two apart. A [Witness] remembers which coordination bucket the agent has used, in memory and in a small
-// file.
+// it can tell the two apart. A [Witness] remembers which coordination bucket the agent has served with, in memory and in
+// small files.
 //
 // # Guarantees
 //
-//   - A missing bucket, or a newer one, is a loss. It is reported for a day, or until an earlier bucket is back or a backup
-//     is restored.
-//   - A file about another server, prefix or bucket is ignored. So is a file that cannot be read or written.
+//   - A missing bucket, or a newer one, is a loss. It is reported until the earlier bucket is back, a backup is restored,
+//     or an operator accepts the loss. The next agent goes on reporting it.
+//   - An agent that never serves leaves the files as they are.
+//   - A file about another server, prefix or bucket is ignored. So is a file that another user can have written, a link,
+//     and a file that cannot be read. Credentials are no part of a server's identity.
 //
 // # Non-guarantees
 //
-//   - Each loss is reported by one run of an agent. The next run knows only the new bucket.
+//   - An agent without any of its earlier files, as in a new pod, knows of no loss.
 //   - A bucket that was deleted on its own counts as a loss too, although the queues may still have their jobs.
 package witness
 
 import (
-	"encoding/json"
 	"fmt"
-	"os"
-	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -28,93 +28,118 @@ import (
 	"github.com/fairlead/fairlead/internal/nats/streams"
 )
 
-const (
-	// reportTime is how long a loss is reported, like that of single jobs.
-	reportTime = 24 * time.Hour
-	// fileSuffix is added to the path of the app socket to name the file.
-	fileSuffix = ".store"
-)
-
-// Witness compares the coordination bucket with the one that the agent has used before. Only one goroutine at a time may
-// call Observe. Loss is safe for concurrent use.
+// Witness compares the coordination bucket with the one that the agent has used before. It is safe for concurrent use.
 type Witness struct {
 	log  hclog.Logger
-	path string // "" for an embedded server
-	seen record
-	// missing is true while the reported loss rests only on NATS not finding the bucket.
-	missing bool
-	noticed atomic.Pointer[time.Time] // nil without a loss
+	loss atomic.Pointer[loss] // nil without one
+
+	// mu orders the calls that may write the files. Loss does not wait for it.
+	mu      sync.Mutex
+	files   files
+	served  record // what the agents knew when one of them last served
+	current record // that, with the latest observation
+	serves  bool
+	logged  bool // the present loss is in this agent's log
 }
 
-// record is the content of the file.
+// record is the content of a file.
 type record struct {
 	// Place says where the bucket is. It holds no credentials.
 	Place  string               `json:"place"`
 	Bucket streams.BucketOrigin `json:"bucket"`
+	Loss   *loss                `json:"loss,omitempty"`
+	// Acceptance is the last one that the agent has seen. It covers no later loss.
+	Acceptance string `json:"acceptance,omitempty"`
 }
 
-// New returns a witness that knows what the previous agent on the same socket has seen.
+// loss describes the first loss that has not ended.
+type loss struct {
+	Noticed time.Time            `json:"noticed"`
+	Bucket  streams.BucketOrigin `json:"bucket"` // the one that is lost
+}
+
+// New returns a witness that knows what the previous agent has seen.
 func New(cfg *config.Config, log hclog.Logger) *Witness {
 	w := &Witness{log: log}
-	n := cfg.NATS
-	if n.Embedded != nil { // the log says whether it has opened or created its store
-		return w
-	}
-	w.path = cfg.Listen.Socket + fileSuffix
-	w.seen.Place = fmt.Sprintf("url=%s domain=%s prefix=%s bucket=%s", config.URLs(slices.Sorted(slices.Values(n.URLs))), n.Domain, n.Prefix, cfg.Coordination.Bucket)
-	var before record
-	if data, err := os.ReadFile(w.path); err == nil && json.Unmarshal(data, &before) == nil && before.Place == w.seen.Place {
-		w.seen = before
-	}
+	w.files, w.served = readFiles(cfg)
+	w.current = w.served
+	w.loss.Store(w.served.Loss)
 	return w
 }
 
-// Observe takes the bucket that NATS has now, which is zero if it has none. It logs a loss, and updates the file.
-func (w *Witness) Observe(found streams.BucketOrigin) {
-	known := w.seen.Bucket
+// after returns what follows from r if NATS has the bucket found. A new loss counts as noticed at the given time.
+func (r record) after(found streams.BucketOrigin, noticed time.Time) record {
+	expected := r.Bucket
+	if r.Loss != nil {
+		expected = r.Loss.Bucket
+	}
+	exists := !found.Created.IsZero()
+	earlier := exists && (found.Is(expected) || found.Created.Before(expected.Created))
+	deliberate := found.Restored || found.Acceptance != "" && found.Acceptance != r.Acceptance
 	switch {
-	case found.Created.IsZero():
-		if !known.Created.IsZero() && !w.missing {
-			w.missing = true
-			w.report()
-		}
-		return
-	case found.Is(known) && !found.Restored && !w.missing:
-	case found.Is(known) || found.Restored || known.Created.IsZero() || found.Created.Before(known.Created):
-		if w.noticed.Swap(nil) != nil {
-			w.log.Info("NATS has its earlier data again")
-		}
-	case !w.missing:
-		w.report()
+	case expected.Created.IsZero() || earlier || deliberate:
+		r.Loss = nil
+	case r.Loss == nil:
+		r.Loss = &loss{Noticed: noticed, Bucket: expected}
 	}
-	w.seen.Bucket, w.missing = found, false
-	if !found.Created.Equal(known.Created) {
-		w.save()
+	if exists {
+		r.Bucket = found
+	}
+	if found.Acceptance != "" {
+		r.Acceptance = found.Acceptance
+	}
+	return r
+}
+
+// Observe takes the bucket that NATS has now, which is zero if it has none. It logs a loss. Once the agent serves, it
+// updates the files, and blocks until they are synced.
+func (w *Witness) Observe(found streams.BucketOrigin) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	noticed := time.Now().UTC()
+	if w.current.Loss != nil {
+		noticed = w.current.Loss.Noticed
+	}
+	w.current = w.served.after(found, noticed)
+	w.keepLocked()
+	lost := w.current.Loss != nil
+	switch before := w.loss.Swap(w.current.Loss); {
+	case lost && !w.logged:
+		_, warning := w.Loss()
+		w.log.Error("NATS has lost its store", "problem", warning)
+	case lost || before == nil:
+	case found.Acceptance != "" && !found.Restored && !found.Is(before.Bucket):
+		w.log.Info("an operator has accepted the loss of the store")
+	default:
+		w.log.Info("NATS has its earlier data again")
+	}
+	w.logged = lost
+}
+
+// Serve says that the agent serves from now on, so that the present store may get jobs. It blocks until the files are
+// synced.
+func (w *Witness) Serve() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.serves = true
+	w.keepLocked()
+}
+
+func (w *Witness) keepLocked() {
+	if w.serves && !w.current.Bucket.Created.IsZero() {
+		w.served = w.current
+		w.files.write(w.served, w.log)
 	}
 }
 
-func (w *Witness) report() {
-	w.noticed.Store(new(time.Now().UTC()))
-	_, warning := w.Loss()
-	w.log.Error("NATS has lost its store", "problem", warning)
-}
-
-func (w *Witness) save() {
-	if w.path == "" {
-		return
-	}
-	data, _ := json.Marshal(w.seen) // a record always has a JSON form
-	if err := os.WriteFile(w.path, data, 0o600); err != nil {
-		w.log.Debug("the next agent will not notice if NATS loses its store", "error", err)
-	}
-}
-
-// Loss returns when the agent has noticed a loss, and a warning about it. Both are zero if there is none to report.
+// Loss returns when an agent has noticed a loss, and a warning about it. Both are zero if there is none to report. It
+// does not block.
 func (w *Witness) Loss() (noticed time.Time, warning string) {
-	at := w.noticed.Load()
-	if at == nil || time.Since(*at) >= reportTime {
+	l := w.loss.Load()
+	if l == nil {
 		return time.Time{}, ""
 	}
-	return *at, fmt.Sprintf("NATS has lost the coordination bucket that this agent used before %s. If it came back with an empty store, "+
-		"all earlier jobs are lost too. Check the server's volume, or restore a backup", at.Format(time.RFC3339))
+	return l.Noticed, fmt.Sprintf("NATS has lost the coordination bucket that this agent used before %s. If it came back with an empty store, "+
+		"all earlier jobs are lost too. Check the server's volume and the agent's account, or restore a backup. "+
+		`To go on without those jobs, run "fairlead store accept-loss --config FILE"`, l.Noticed.Format(time.RFC3339))
 }
