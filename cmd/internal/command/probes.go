@@ -4,12 +4,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/client"
+	"github.com/fairlead/fairlead/cmd/internal/natsserver"
 )
 
 func (a *app) drainCommand() *cobra.Command {
@@ -63,12 +66,14 @@ func (a *app) healthCommand() *cobra.Command {
 		Use:   "health",
 		Short: "Check that the agent responds and is connected to NATS; exit with 69 if not",
 		Example: `  fairlead health
-  fairlead health --timeout 1s && echo fine`,
+  fairlead health --timeout 1s && echo fine
+  fairlead health --nats-monitor 127.0.0.1:8222  # check a NATS server instead`,
 		Args: cobra.NoArgs,
 	}
 	timeout := 5 * time.Second
 	addDurationFlag(command, &timeout, "timeout", time.Millisecond, "how long the agent may take to answer")
-	command.RunE = a.addSocketFlag(command).withClient(func(ctx context.Context, c *client.Client, _ []string) error {
+	monitor := command.Flags().String("nats-monitor", "", "instead of an agent, check the NATS server with this monitoring `HOST:PORT`")
+	checkAgent := a.addSocketFlag(command).withClient(func(ctx context.Context, c *client.Client, _ []string) error {
 		ctx, cancel := context.WithTimeoutCause(ctx, timeout, errAgentTimeout)
 		defer cancel()
 		status, err := c.Status(ctx)
@@ -87,7 +92,28 @@ func (a *app) healthCommand() *cobra.Command {
 		_, err = fmt.Fprintln(a.stdout, health)
 		return err
 	})
+	command.MarkFlagsMutuallyExclusive("socket", "nats-monitor")
+	command.RunE = func(command *cobra.Command, args []string) error {
+		if command.Flags().Changed("nats-monitor") {
+			return a.checkNATSServer(command.Context(), *monitor, timeout)
+		}
+		return checkAgent(command, args)
+	}
 	return command
+}
+
+// checkNATSServer is the health check of a server in Fairlead's image, which has no other program.
+func (a *app) checkNATSServer(ctx context.Context, monitor string, timeout time.Duration) error {
+	if _, _, err := net.SplitHostPort(monitor); err != nil || strings.Contains(monitor, "/") {
+		return usagef("--nats-monitor needs HOST:PORT, such as 127.0.0.1:8222")
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	if err := natsserver.CheckHealth(ctx, monitor); err != nil {
+		return unavailableError(err)
+	}
+	_, err := fmt.Fprintln(a.stdout, "healthy")
+	return err
 }
 
 func (a *app) waitCommand() *cobra.Command {
