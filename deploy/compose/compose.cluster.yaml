@@ -9,24 +9,34 @@ x-routes: &routes
 
 x-cluster-conf: &cluster-conf {type: bind, source: ./cluster.conf, target: /etc/nats/cluster.conf, read_only: true}
 
+# The servers of a cluster run the stock image.
+x-stock: &stock
+  image: nats:2.15-alpine
+  command: [-c, /etc/nats/cluster.conf]
+  read_only: false
+  # It runs as root, and must be able to open the volume of an earlier single server.
+  cap_add: [DAC_OVERRIDE]
+  healthcheck:
+    test: [CMD, wget, -q, -O, /dev/null, "http://127.0.0.1:8222/healthz"]
+
 x-client: &client
   NATS_URL: nats://nats:4222,nats://nats-2:4222,nats://nats-3:4222
 
 services:
   nats:
-    command: [-c, /etc/nats/cluster.conf]
+    <<: *stock
     environment: {<<: *routes, SERVER_NAME: nats}
     volumes: [*cluster-conf]
 
   nats-2:
     extends: {file: compose.yaml, service: nats}
-    command: [-c, /etc/nats/cluster.conf]
+    <<: *stock
     environment: {<<: *routes, SERVER_NAME: nats-2}
     volumes: [*cluster-conf, {type: volume, source: nats-2, target: /data}]
 
   nats-3:
     extends: {file: compose.yaml, service: nats}
-    command: [-c, /etc/nats/cluster.conf]
+    <<: *stock
     environment: {<<: *routes, SERVER_NAME: nats-3}
     volumes: [*cluster-conf, {type: volume, source: nats-3, target: /data}]
 

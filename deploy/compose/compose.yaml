@@ -17,9 +17,14 @@ x-fairlead: &fairlead
   security_opt: ["no-new-privileges:true"]
 
 services:
+  # Fairlead's own server, which keeps jobs that a single stock server can lose: see docs/nats.md. It runs as the user 65532,
+  # who must be able to read nats.conf. docs/deploy.md says how to give it a volume that the stock image has written.
   nats:
-    image: nats:2.15-alpine
-    command: [-c, /etc/nats/nats.conf]
+    image: fairlead
+    command: [nats-server, -c, /etc/nats/nats.conf]
+    read_only: true
+    cap_drop: [ALL]
+    security_opt: ["no-new-privileges:true"]
     environment:
       AGENT_PASSWORD: ${AGENT_PASSWORD:?see the top of compose.yaml}
       SETUP_PASSWORD: ${SETUP_PASSWORD:?see the top of compose.yaml}
@@ -29,7 +34,7 @@ services:
       - {type: bind, source: ./nats.conf, target: /etc/nats/nats.conf, read_only: true}
       - {type: volume, source: nats, target: /data}
     healthcheck:
-      test: [CMD, wget, -q, -O, /dev/null, "http://127.0.0.1:8222/healthz"]
+      test: [CMD, /usr/local/bin/fairlead, health, --nats-monitor, "127.0.0.1:8222"]
       interval: 2s
       timeout: 2s
       retries: 30
@@ -48,10 +53,13 @@ services:
   agent:
     <<: *fairlead
     command: [run, --config, /etc/fairlead/fairlead.yaml, --no-setup]
-    environment: {NATS_USER: agent}
+    # In /state, the agent remembers which store it has used. So it notices if NATS comes back empty.
+    environment: {NATS_USER: agent, STATE_DIRECTORY: /state}
     secrets: [{source: agent_password, target: nats_password}]
     configs: [{source: fairlead, target: /etc/fairlead/fairlead.yaml}]
-    volumes: [{type: volume, source: socket, target: /run/fairlead}]
+    volumes:
+      - {type: volume, source: socket, target: /run/fairlead}
+      - {type: volume, source: state, target: /state}
     ports: ["127.0.0.1:9464:9464", "127.0.0.1:9465:9465"]
     depends_on: {setup: {condition: service_completed_successfully}}
     # Longer than the agent's drain_timeout, so that apps can settle.
@@ -90,6 +98,7 @@ services:
 # The socket's folder is in memory, and belongs to who runs the agent.
 volumes:
   nats: {}
+  state: {}
   socket:
     driver_opts: {type: tmpfs, device: tmpfs, o: "size=1m,mode=0750,uid=${UID:-1000},gid=${GID:-1000}"}
 

@@ -62,12 +62,15 @@ func (r *release) images() error {
 func (r *release) image(p platform) (v1.Image, error) {
 	var content bytes.Buffer
 	err := writeTar(&content, r.time, []entry{
+		// A new volume inherits the owner and mode of its folder. This one is for the store of "fairlead nats-server".
+		{name: "data/", mode: 0o750, uid: user},
 		{name: "etc/", mode: 0o755}, {name: "etc/ssl/", mode: 0o755}, {name: "etc/ssl/certs/", mode: 0o755},
 		{name: "etc/ssl/certs/ca-certificates.crt", mode: 0o644, data: rootCertificates()},
 		{name: "etc/passwd", mode: 0o644, data: []byte("fairlead:x:65532:65532:Fairlead agent:/:/sbin/nologin\n")},
 		{name: "etc/group", mode: 0o644, data: []byte("fairlead:x:65532:\n")},
-		// A new volume that is mounted at /run/fairlead inherits this owner and mode.
 		{name: "run/", mode: 0o755}, {name: "run/fairlead/", mode: 0o750, uid: user},
+		// This one is for STATE_DIRECTORY. Compose runs the agent as the user who owns the passwords.
+		{name: "state/", mode: 0o1777},
 		{name: "tmp/", mode: 0o1777},
 		{name: "usr/", mode: 0o755}, {name: "usr/local/", mode: 0o755}, {name: "usr/local/bin/", mode: 0o755},
 		{name: "usr/local/bin/fairlead", mode: 0o755, path: r.binary(p)},

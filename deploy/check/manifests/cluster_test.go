@@ -49,6 +49,17 @@ func TestEachServerOfTheClusterHasItsOwnVolume(t *testing.T) {
 	}
 }
 
+func TestTheClusterRunsTheStockImage(t *testing.T) {
+	p := clusterProject(t)
+	for _, name := range clusterServers {
+		s := p.Services[name]
+		got := fmt.Sprint(s.Image, " ", s.Command, s.CapAdd, s.HealthCheck.Test, s.HealthCheck.Interval)
+		if want := "nats:2.15-alpine [-c /etc/nats/cluster.conf] [DAC_OVERRIDE] [CMD wget -q -O /dev/null http://127.0.0.1:8222/healthz] 2s"; got != want {
+			t.Errorf("%s has %s, want %s", name, got, want)
+		}
+	}
+}
+
 // The servers, the setup and the agent run on loopback, with the variables that Compose would give them.
 func TestTheClusterKeepsAJobWithoutItsFirstServer(t *testing.T) {
 	p, addresses := clusterProject(t), []string{}

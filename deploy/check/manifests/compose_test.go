@@ -1,8 +1,11 @@
 package manifests
 
 import (
+	"fmt"
+	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/compose-spec/compose-go/v2/cli"
@@ -49,6 +52,32 @@ func TestComposeTakesTheFile(t *testing.T) {
 	}
 	if on := agent.DependsOn["setup"].Condition; on != types.ServiceConditionCompletedSuccessfully {
 		t.Errorf("the agent waits for the setup to be %q", on)
+	}
+}
+
+// The image has no shell, and no program besides fairlead.
+func TestTheSingleServerIsFairleadsAndChecksItself(t *testing.T) {
+	s, monitor := project(t).Services["nats"], fmt.Sprint(freePort(t))
+	if s.Image != "fairlead" || s.User != "" || !slices.Equal(s.HealthCheck.Test[:2], []string{"CMD", "/usr/local/bin/fairlead"}) {
+		t.Fatalf("the image is %s with the user %q, and its check is %v", s.Image, s.User, s.HealthCheck.Test)
+	}
+	local := strings.NewReplacer("/etc/nats/nats.conf", serverFiles(t), "8222", monitor)
+	args := func(list []string) []string { return strings.Split(local.Replace(strings.Join(list, "\n")), "\n") }
+	healthy := func() bool {
+		return exec.CommandContext(t.Context(), fairlead, args(s.HealthCheck.Test[2:])...).Run() == nil
+	}
+	server, _ := goes(t, passwords, fairlead, append(args(s.Command), "-a", "127.0.0.1", "-p", "-1", "-m", monitor)...)
+	eventually(t, "the server is healthy", healthy)
+	_ = server.Process.Kill()
+	eventually(t, "the check fails without the server", func() bool { return !healthy() })
+}
+
+func TestTheAgentRemembersTheStoreInAVolumeThatLasts(t *testing.T) {
+	p := project(t)
+	agent := p.Services["agent"]
+	i := slices.IndexFunc(agent.Volumes, func(v types.ServiceVolumeConfig) bool { return v.Target == *agent.Environment["STATE_DIRECTORY"] })
+	if i < 0 || len(p.Volumes[agent.Volumes[i].Source].DriverOpts) > 0 {
+		t.Errorf("the agent's volumes are %v", agent.Volumes)
 	}
 }
 

@@ -76,7 +76,7 @@ func runCompose(t *testing.T, queue, moreQueues string) {
 	}
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
 	port := freePort(t)
-	goes(t, passwords, natsServer, "-c", serverFiles(t), "-a", "127.0.0.1", "-p", fmt.Sprint(port))
+	goes(t, passwords, fairlead, "nats-server", "-c", serverFiles(t), "-a", "127.0.0.1", "-p", fmt.Sprint(port))
 
 	text := strings.NewReplacer("nats://nats:4222", fmt.Sprintf("nats://127.0.0.1:%d", port), "/run/fairlead", dir, "/run/secrets/nats_password", dir+"/password",
 		`":9464"`, fmt.Sprintf("127.0.0.1:%d", freePort(t)), `":9465"`, `""`).Replace(read(t, "compose/fairlead.yaml"))

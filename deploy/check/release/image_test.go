@@ -2,6 +2,7 @@ package release
 
 import (
 	"crypto/x509"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -12,6 +13,8 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/mutate"
 	"github.com/google/go-containerregistry/pkg/v1/tarball"
 	"github.com/google/go-containerregistry/pkg/v1/validate"
+
+	"github.com/fairlead/fairlead/deploy/check/internal/testport"
 )
 
 // The image that docker load takes starts as nobody in particular, on a root that it cannot write.
@@ -41,8 +44,8 @@ func TestTheImageStarts(t *testing.T) {
 		t.Errorf("the image trusts nobody: %v", err)
 	}
 	c := config.Config
-	said := script(t, "image.sh", slices.Concat([]string{root, c.User}, c.Env, []string{"--"}, c.Entrypoint, c.Cmd)...)
-	for _, want := range []string{`"seq":`, "Uid:\t65532\t65532\t65532\t65532", "CapEff:\t0000000000000000", "drained and stopped"} {
+	said := script(t, "image.sh", slices.Concat([]string{root, c.User, fmt.Sprint(testport.Reserve(t)), fmt.Sprint(testport.Reserve(t))}, c.Env, []string{"--"}, c.Entrypoint, c.Cmd)...)
+	for _, want := range []string{`"seq":`, "Uid:\t65532\t65532\t65532\t65532", "CapEff:\t0000000000000000", "drained and stopped", "the old volume has its job"} {
 		if !strings.Contains(said, want) {
 			t.Errorf("there is no %q in\n%s", want, said)
 		}
