@@ -63,6 +63,7 @@ if [ -e "$folder/unfinished/SHA256SUMS" ]; then
 	name=$(date -u +%Y-%m-%dT%H%M%S.%3NZ)
 	mv -T "$folder/unfinished" "$folder/$name"
 	ln -sfn "$name" "$folder/latest"
+	sync "$folder" # the new name must survive a power cut before an older backup goes
 	for name in $(older_backups | sort -r | tail -n "+$keep"); do
 		rm -r "${folder:?}/$name"
 	done

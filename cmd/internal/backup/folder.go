@@ -12,6 +12,7 @@ import (
 
 	"github.com/nats-io/nats-server/v2/server"
 
+	"github.com/fairlead/fairlead/internal/base/durable"
 	"github.com/fairlead/fairlead/internal/nats/streamfile"
 )
 
@@ -71,7 +72,7 @@ func (f *folder) forEach(visit func(entry) error) error {
 // write creates a backup in the new folder target, with f's metadata but the given stream state and entries. It removes
 // target again if the write fails.
 func (f *folder) write(target string, state server.StreamState, all entries) (err error) {
-	if err := os.MkdirAll(filepath.Dir(filepath.Clean(target)), 0o700); err != nil {
+	if err := durable.MkdirAll(filepath.Dir(filepath.Clean(target)), 0o700); err != nil {
 		return err
 	}
 	if err := os.Mkdir(target, 0o700); errors.Is(err, fs.ErrExist) {
@@ -90,7 +91,10 @@ func (f *folder) write(target string, state server.StreamState, all entries) (er
 	meta := maps.Clone(f.meta)
 	meta["state"], _ = json.Marshal(state) // cannot fail: the state has only numbers and times
 	// Write the metadata last, because the nats tool treats a folder without it as an unfinished backup.
-	return createSynced(filepath.Join(target, metaFile), func(w io.Writer) error { return json.NewEncoder(w).Encode(meta) })
+	if err := createSynced(filepath.Join(target, metaFile), func(w io.Writer) error { return json.NewEncoder(w).Encode(meta) }); err != nil {
+		return err
+	}
+	return errors.Join(durable.SyncFolder(target), durable.SyncFolder(filepath.Join(target, "..")))
 }
 
 // createSynced creates a new file at path, calls fill to write its content, and syncs it to disk.

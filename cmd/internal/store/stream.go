@@ -12,6 +12,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/fairlead/fairlead/internal/base/durable"
 )
 
 const (
@@ -138,15 +140,25 @@ func (s *Stream) Repair(d *Damage) (kept string, err error) {
 	if err == nil && d.Kind != NoChecksum {
 		err = s.dropIndexes(like)
 	}
+	err = cmp.Or(err, s.syncFolders()) // the copy must also be on disk before its original goes
 	if err == nil && d.remove {
 		err = removeIfPresent(d.File)
 	} else if err == nil {
 		err = s.replace(d.File, d.intact, like)
 	}
-	if err != nil {
+	if err = cmp.Or(err, s.syncFolders()); err != nil {
 		return "", fmt.Errorf("store: repairing %s: %w", d.File, err)
 	}
 	return kept, nil
+}
+
+// syncFolders makes the changes in the stream's folders last. The blocks' folder may be missing.
+func (s *Stream) syncFolders() error {
+	err := durable.SyncFolder(filepath.Join(s.Folder, blockFolder))
+	if errors.Is(err, fs.ErrNotExist) {
+		err = nil
+	}
+	return errors.Join(err, durable.SyncFolder(s.Folder))
 }
 
 // dropIndexes removes the stream's index files, so that the server rebuilds them. The main index is moved into the

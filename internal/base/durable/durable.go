@@ -3,7 +3,7 @@
 //
 // # Guarantees
 //
-//   - No function writes through a symbolic link at the end of a file's path, or waits for a pipe there.
+//   - No function follows a symbolic link at the end of a file's path, or waits for a pipe there.
 //
 // # Non-guarantees
 //
@@ -13,6 +13,7 @@ package durable
 import (
 	"crypto/rand"
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -54,6 +55,23 @@ func writeNew(path string, data []byte, perm fs.FileMode) error {
 		_ = os.Remove(path)
 	}
 	return err
+}
+
+// Open opens a regular file for reading, and describes it. It fails for anything else, such as a link or a pipe that
+// another user has put at path.
+func Open(path string) (*os.File, fs.FileInfo, error) {
+	file, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NOFOLLOW|syscall.O_NONBLOCK, 0)
+	if err != nil {
+		return nil, nil, err
+	}
+	info, err := file.Stat()
+	if err == nil && !info.Mode().IsRegular() {
+		err = fmt.Errorf("%s is not a regular file", path)
+	}
+	if err != nil {
+		return nil, nil, errors.Join(err, file.Close())
+	}
+	return file, info, nil
 }
 
 // MkdirAll is like [os.MkdirAll], and syncs the parent of each folder that it creates. It also syncs the parent of a dir

@@ -59,12 +59,15 @@ func TestAFileIsSyncedBeforeItsFolder(t *testing.T) {
 	}
 }
 
-func TestNothingIsWrittenThroughALinkOrAPipe(t *testing.T) {
+func TestNothingGoesThroughALinkOrAPipe(t *testing.T) {
 	t.Chdir(t.TempDir())
 	check(t, errors.Join(os.WriteFile("target", []byte("kept"), 0o600), os.Symlink("target", "link"), syscall.Mkfifo("pipe", 0o600)))
 	for _, path := range []string{"link", "pipe"} {
 		if err := Create(path, []byte("new"), 0o600); !errors.Is(err, fs.ErrExist) {
 			t.Errorf("creating %s: %v", path, err)
+		}
+		if _, _, err := Open(path); err == nil {
+			t.Errorf("%s is opened", path)
 		}
 		check(t, Replace(path, []byte("new"), 0o600))
 	}

@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/fairlead/fairlead/config"
+	"github.com/fairlead/fairlead/internal/base/durable"
 )
 
 const (
@@ -186,7 +187,7 @@ func (s *Server) unlockStore() {
 // lockStore creates the store folder, takes an advisory lock in it, and returns the locked file. The kernel releases
 // the lock when the process ends.
 func lockStore(dir string) (*os.File, error) {
-	if err := os.MkdirAll(dir, 0o750); err != nil {
+	if err := durable.MkdirAll(dir, 0o750); err != nil {
 		return nil, fmt.Errorf("the embedded NATS server cannot use its store_dir: %w", err)
 	}
 	f, err := os.OpenFile(filepath.Join(dir, lockFile), os.O_CREATE|os.O_RDWR, 0o600)

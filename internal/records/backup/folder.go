@@ -16,6 +16,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/fairlead/fairlead/internal/base/durable"
 	"github.com/fairlead/fairlead/internal/nats/streamfile"
 )
 
@@ -88,7 +89,7 @@ func (f folder) path(name string) string { return filepath.Join(string(f), name)
 // claim prepares the folder for a new backup, and removes the files of an interrupted one. It returns the draft file,
 // which marks the backup as incomplete. The file is locked, to keep other backups out of the folder.
 func (f folder) claim() (*os.File, error) {
-	if err := os.MkdirAll(string(f), 0o700); err != nil {
+	if err := durable.MkdirAll(string(f), 0o700); err != nil {
 		return nil, err
 	}
 	if _, err := f.leftovers(); err != nil {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/internal/apps/delivery"
+	"github.com/fairlead/fairlead/internal/base/durable"
 	"github.com/fairlead/fairlead/internal/broker"
 	"github.com/fairlead/fairlead/internal/core/queue"
 	"github.com/fairlead/fairlead/internal/core/wal"
@@ -61,15 +62,9 @@ func (n *Node) writeNote() {
 	data, err := json.Marshal(n.bequeathed)
 	for _, path := range n.notePaths() {
 		_ = os.Remove(path) // others may write to the socket's folder, so follow no link
-		var f *os.File
-		if f, err = os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600); err != nil {
-			continue
-		}
-		_, err = f.Write(data)
-		if err = errors.Join(err, f.Close()); err == nil {
+		if err = durable.Create(path, data, 0o600); err == nil {
 			return
 		}
-		_ = os.Remove(path)
 	}
 	n.Log.Warn("the note for the next agent cannot be saved, so that agent starts as it does after a crash", "error", err)
 }
@@ -97,12 +92,12 @@ func (n *Node) tellLeaders(ctx context.Context, running []*broker.Message) {
 func (n *Node) readNote() {
 	for _, path := range n.notePaths() {
 		var note delivery.Note
-		data, err := os.ReadFile(path)
+		file, _, err := durable.Open(path)
 		if errors.Is(err, fs.ErrNotExist) {
 			continue
 		}
 		if err == nil {
-			err = json.Unmarshal(data, &note)
+			err = errors.Join(json.NewDecoder(file).Decode(&note), file.Close())
 		}
 		_ = os.Remove(path) // if it stays, the leaders refuse whatever is outdated
 		if err != nil {

@@ -94,18 +94,14 @@ func readFiles(cfg *config.Config) (all files, newest record) {
 }
 
 // readOwnFile returns the content of a file and the time of its last change. Others may write to the socket's folder, so
-// it returns nothing unless only this user can have written the file. It follows no link, and waits for no pipe.
+// it returns nothing unless only this user can have written the file.
 func readOwnFile(path string) ([]byte, time.Time) {
-	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NOFOLLOW|syscall.O_NONBLOCK, 0)
+	f, info, err := durable.Open(path)
 	if err != nil {
 		return nil, time.Time{}
 	}
 	defer f.Close()
-	info, err := f.Stat()
-	if err != nil {
-		return nil, time.Time{}
-	}
-	if stat, _ := info.Sys().(*syscall.Stat_t); stat == nil || int(stat.Uid) != os.Geteuid() || !info.Mode().IsRegular() || info.Mode().Perm()&0o022 != 0 {
+	if stat, _ := info.Sys().(*syscall.Stat_t); stat == nil || int(stat.Uid) != os.Geteuid() || info.Mode().Perm()&0o022 != 0 {
 		return nil, time.Time{}
 	}
 	data, _ := io.ReadAll(io.LimitReader(f, maxFileBytes)) // a part of a record is not valid
