@@ -18,7 +18,7 @@ x-fairlead: &fairlead
 
 services:
   # Fairlead's own server, which keeps jobs that a single stock server can lose: see docs/nats.md. It runs as the user 65532,
-  # who must be able to read nats.conf. docs/deploy.md says how to give it a volume that the stock image has written.
+  # who must be able to read nats.conf. docs/deploy-reference.md has the step for a volume of the stock image.
   nats:
     image: fairlead
     command: [nats-server, -c, /etc/nats/nats.conf]
