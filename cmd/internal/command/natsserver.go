@@ -22,8 +22,7 @@ server. See docs/nats.md.
 --signal reaches this server or a stock one, and never an agent. With --test_reload, the exit code is
 3 if the new file needs a restart, and 1 if a file is not valid.`,
 		Example: `  fairlead nats-server -c /etc/nats/nats.conf
-  fairlead nats-server -c /etc/nats/nats.conf -t  # only check the file
-  fairlead nats-server --signal reload`,
+  fairlead nats-server -c /etc/nats/nats.conf -t  # only check the file`,
 		DisableFlagParsing:    true,
 		DisableFlagsInUseLine: true,
 		RunE:                  a.runNATSServer,
