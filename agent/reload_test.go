@@ -106,7 +106,7 @@ func changes() map[string]any {
 		"dashboard.anonymous": true, "dashboard.url": "https://b/", "dashboard.user_header": "B", "dashboard.proxy_secret": "bbbbbbbbbbbbbbbb", "dashboard.operators": []any{"b"},
 		"log.level": "warn", "log.format": "text", "metrics.top_keys": 7, "readiness.broker": false, "outbox.url": "env:B",
 		"events.max_age": "7s", "events.max_bytes": "7MiB", "queues[].subscribe": []any{"a"},
-		"queues": []any{queueWith("name", "a"), queueWith("name", "c")}, "queues[].name": "c", "queues[].revision": 7, "queues[].priority_levels": 7, "queues[].default_priority": 0,
+		"queues": []any{queueWith("name", "a"), queueWith("name", "c")}, "queues[].name": "c", "queues[].preset": "recommended", "queues[].revision": 7, "queues[].priority_levels": 7, "queues[].default_priority": 0,
 		"queues[].starvation_guard": 7, "queues[].fair_share": true, "queues[].single_active_consumer": true, "queues[].ack_wait": "20s",
 		"queues[].timeout": "7s", "queues[].unknown_kind_grace": "7s", "capsules[].failing_after": 7, "queues[].history": "7s", "queues[].steps": true, "queues[].app_cancel": true,
 		"queues[].ttl": "7s", "queues[].dedup_window": "7s", "queues[].concurrency_per_key": 7, "queues[].ordered_keys": true,

@@ -30,7 +30,7 @@ type Config struct {
 	Events *Events `yaml:"events"`
 	// Turns the rows of the table `outbox` in the app's PostgreSQL database into jobs. Absent: the agent uses no database.
 	Outbox *Outbox `yaml:"outbox"`
-	// The queues that this agent serves or publishes to.
+	// The queues that this agent serves or publishes to. A queue without settings of its own can be just its name.
 	Queues []Queue `yaml:"queues" items:"1 1000 queues" required:"at least one queue, such as 'queues: [{name: orders}]'"`
 	// A capsule is a list of queues that apps pull from. If no capsule lists a queue, that queue gets a default capsule with the same name.
 	Capsules []Capsule `yaml:"capsules" items:"0 1000 capsules"`

@@ -69,6 +69,12 @@ type decoder struct {
 	nodes              map[string]*yaml.Node // the values that the file sets, by path
 	bad                map[string]bool       // the paths that already have a problem
 	stopped            bool                  // a limit was reached, so decoding has stopped
+	reported           map[Problem]bool      // the problems and warnings so far, without their paths
+
+	flat     *yaml.Node          // the file without aliases and merges, and with what its queues inherit
+	merges   []merge             // the settings that a merge (<<) brings or would have brought
+	inherits bool                // flat is decoded instead of the file as it is written
+	supplied map[*yaml.Node]bool // the values that come from the preset or from storage.size
 }
 
 // maxAliased is how many extra values a file may reach through aliases. It keeps a small file from expanding into a
@@ -76,7 +82,10 @@ type decoder struct {
 const maxAliased = 10_000
 
 func newDecoder(file string, size int, lookup func(string) (string, bool)) *decoder {
-	return &decoder{file: file, lookup: lookup, budget: size + maxAliased, nodes: make(map[string]*yaml.Node), bad: make(map[string]bool)}
+	return &decoder{
+		file: file, lookup: lookup, budget: size + maxAliased,
+		nodes: map[string]*yaml.Node{}, bad: map[string]bool{}, reported: map[Problem]bool{}, supplied: map[*yaml.Node]bool{},
+	}
 }
 
 // resolveAlias returns the node that the alias n refers to, or n itself if it is not an alias. It counts the node
@@ -88,6 +97,8 @@ func (d *decoder) resolveAlias(n *yaml.Node, at string) *yaml.Node {
 	}
 	return cmp.Or(n.Alias, n)
 }
+
+const emptyVariableWarning = "the variable is empty, so the default applies. To choose your own fallback, write ${VAR:-VALUE}"
 
 // read decodes the node n of the setting f, and stores the result in into. at is the setting's path in error messages.
 // Every value passes through read, so it is the one place that handles aliases, tags, variables and empty values.
@@ -121,7 +132,7 @@ func (d *decoder) read(n *yaml.Node, at string, f field, into reflect.Value) {
 	case v.describe() != "an empty value" || v.expanded && v.Value != "":
 		d.set(v, at, f, into)
 	case section && !strings.HasSuffix(at, "]"): // a section may be empty, but a list item may not
-		d.warn(v.expanded, at, "the variable is empty, so the default applies. To choose your own fallback, write ${VAR:-VALUE}")
+		d.warn(v.expanded, at, emptyVariableWarning)
 		delete(d.nodes, at) // treat the key as absent
 	case v.expanded:
 		d.problem(at, "the variable is empty: write ${VAR:-default}, or put the variable in quotes to get an empty string")
@@ -247,61 +258,17 @@ func (d *decoder) readStruct(v value, at string, f field, into reflect.Value) {
 		}
 	}
 	for _, f := range f.fields {
-		here, part := join(at, f.key), into.FieldByIndex(f.Index)
+		here, part := join(at, f.key), f.valueIn(into)
 		for _, n := range f.defaultNode.Content {
 			newDecoder("", 0, nil).set(value{Node: *n}, "", f, part)
 		}
-		if p, ok := given[f.key]; ok && !d.isIgnoredInDev(f) {
+		if p, ok := given[f.key]; ok && !d.isIgnoredInDev(f) && (!f.isLoadOnly() || d.lookup != nil) {
 			d.read(p.value, here, f, part)
 		}
 		want := f.Tag.Get("required")
 		d.check(want != "" && (!d.dev || here != "nats") && !d.isSet(here), here, "this setting is missing: write %s", strings.ReplaceAll(want, "'", "`"))
-		if f.key == "priority_levels" && !d.isValid(here) {
+		if f.key == "priority_levels" && (!d.isValid(here) || at == "defaults") {
 			d.queue = nil // the queue's levels are unknown
 		}
 	}
-}
-
-// pair is a key of a YAML mapping and its value, which has not been decoded yet.
-type pair struct{ key, value *yaml.Node }
-
-// pairs returns the entries of a YAML mapping in file order, followed by the merged entries (<<: *base), and adds them
-// to seen. A duplicate key is reported as a problem and returned once. A merged key that is already present is skipped.
-// depth is the current nesting depth of merges.
-func (d *decoder) pairs(n *yaml.Node, at string, seen map[string]pair, depth int) (all []pair) {
-	where := n
-	if n = d.resolveAlias(n, at); d.stopped {
-		return nil
-	}
-	var merged []*yaml.Node
-	switch {
-	case depth > 8: // this also stops a cycle of merges
-		d.problemAt(where, at, "merges (<<) are nested too deep")
-		d.stopped = true
-	case n.Kind == yaml.SequenceNode:
-		merged = n.Content
-	case n.Kind != yaml.MappingNode:
-		d.problemAt(where, at, "a merge (<<) needs a mapping, as in <<: *defaults")
-	default:
-		for p := range slices.Chunk(n.Content, 2) {
-			key := cmp.Or(p[0].Alias, p[0])
-			switch first, twice := seen[key.Value]; {
-			case key.Kind == yaml.MappingNode && p[0].Alias != nil:
-				d.problemAt(p[0], at, "an alias of a mapping cannot be a key: to merge it, write <<: *%s", shorten(p[0].Value))
-			case key.Kind != yaml.ScalarNode:
-				d.problemAt(key, at, "a key must be plain text, not a list or a mapping")
-			case key.Tag == "!!merge" && d.lookup != nil:
-				merged = append(merged, p[1])
-			case !twice:
-				seen[key.Value] = pair{key, p[1]}
-				all = append(all, seen[key.Value])
-			case depth == 0:
-				d.problemAt(key, join(at, key.Value), "this key appears twice, first on line %d: remove one of the two", first.key.Line)
-			}
-		}
-	}
-	for _, m := range merged {
-		all = append(all, d.pairs(m, at, seen, depth+1)...)
-	}
-	return all
 }

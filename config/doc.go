@@ -11,6 +11,9 @@
 // ${VAR}, ${VAR:-default} and ${VAR:?message} are expanded in values and in the names of tenants and plans. Expansion
 // happens after the YAML is parsed, so a variable's content cannot add settings.
 //
+// Before decoding, defaults.go merges the defaults section, the preset and storage.size into each queue's YAML nodes. So a
+// [Queue] has all of its settings, and does not show where they were written.
+//
 // # Guarantees
 //
 //   - No file makes the parser panic, hang, or use memory out of proportion to the file's size.

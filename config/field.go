@@ -22,6 +22,7 @@ import (
 //	items     the minimum and maximum number of items in a list or mapping, and a noun for them
 //	keys      the name of the kind of a mapping's keys
 //	secret    set if error messages must not show the value
+//	before    the place of a setting of [loadOnly]
 type field struct {
 	reflect.StructField
 	key         string
@@ -49,7 +50,7 @@ func newField(s reflect.StructField, section string) field {
 	inside := f.path + map[reflect.Kind]string{reflect.Slice: "[]", reflect.Map: ".*"}[s.Type.Kind()] + "."
 	for i := 0; f.kind == nil && i < t.NumField(); i++ {
 		if part := t.Field(i); part.Tag.Get("yaml") != "" {
-			f.fields = append(f.fields, newField(part, strings.TrimPrefix(inside, ".")))
+			f.addField(newField(part, strings.TrimPrefix(inside, ".")))
 		}
 	}
 	text := s.Tag.Get("default")
@@ -60,6 +61,32 @@ func newField(s reflect.StructField, section string) field {
 		panic(err) // this runs at package initialization, so every test would catch it
 	}
 	return f
+}
+
+// addField appends a setting to the section f, after the setting of [loadOnly] that belongs before it.
+func (f *field) addField(next field) {
+	for s := range reflect.TypeFor[loadOnly]().Fields() {
+		if s.Tag.Get("before") != next.path {
+			continue
+		}
+		extra := newField(s, strings.TrimSuffix(next.path, next.key))
+		if s.Type == reflect.TypeFor[Queue]() { // the defaults have the settings of a queue
+			extra.fields = slices.DeleteFunc(slices.Clone(next.fields), func(part field) bool { return slices.Contains(notInDefaults, part.key) })
+		}
+		f.fields = append(f.fields, extra)
+	}
+	f.fields = append(f.fields, next)
+}
+
+// isLoadOnly reports whether f is a setting of [loadOnly].
+func (f field) isLoadOnly() bool { return f.Tag.Get("before") != "" }
+
+// valueIn returns the setting's field in the struct section. For a setting of [loadOnly], it returns a new zero value.
+func (f field) valueIn(section reflect.Value) reflect.Value {
+	if f.isLoadOnly() {
+		return reflect.New(f.Type).Elem()
+	}
+	return section.FieldByIndex(f.Index)
 }
 
 // child returns the setting with this key in the section f, or the zero field if there is none.
@@ -76,7 +103,9 @@ func (f field) child(key string) field {
 func (f field) descendants() []field {
 	list := slices.Clone(f.fields)
 	for _, part := range f.fields {
-		list = append(list, part.descendants()...)
+		if !part.isLoadOnly() { // those of defaults are the queue's
+			list = append(list, part.descendants()...)
+		}
 	}
 	return list
 }

@@ -9,7 +9,7 @@ import (
 )
 
 // FuzzParse looks for panics, hangs, problems without a place, and accepted
-// files whose queues do not survive being stored.
+// files whose queues do not survive being stored or expanded.
 func FuzzParse(f *testing.F) {
 	files, err := filepath.Glob("testdata/*.yaml")
 	if err != nil || len(files) == 0 {
@@ -25,11 +25,13 @@ func FuzzParse(f *testing.F) {
 	for _, seed := range []string{
 		"", "null", minimal, bomb(), "\xef\xbb\xbf" + minimal, "a:\n\tb", "a: [\x00]", minimal + "---\n", "[[[[", "? [a]\n: b",
 		"nats: &n {<<: *n}\n", "nats: {url: \"${URL:-nats://n}\"}\nqueues: [{name: q, ttl: 15}]\n", "queues:\n- &a {name: q}\n- *a\n", "%YAML 9.9\n---\n", "!!x a: !y b\n",
+		fileWith("{preset: recommended, history: {max_payload: 1KiB}, plans: {a: {in_flight: '${A}'}}}", "a", "{name: b, history: 1h, fair_share: false, plans: {a: false}, storage: {size: 1GiB}}"),
 	} {
 		f.Add([]byte(seed))
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
-		c, warnings, err := Parse("f.yaml", data, env(map[string]string{"A": "1", "URL": "nats://n:4222"}))
+		variables := env(map[string]string{"A": "1", "URL": "nats://n:4222"})
+		c, warnings, err := Parse("f.yaml", data, variables)
 		for _, w := range warnings {
 			checkProblem(t, w, data)
 		}
@@ -46,6 +48,7 @@ func FuzzParse(f *testing.F) {
 		for _, q := range c.Queues {
 			roundTrip(t, q)
 		}
+		wantSameExpanded(t, string(data), variables)
 	})
 }
 

@@ -42,7 +42,7 @@ func TestTheBinaryHasTheSameReference(t *testing.T) {
 func TestRowsOfTheReference(t *testing.T) {
 	page := string(referencePage(comments))
 	for _, row := range []string{
-		"## `queues`\n\nThe queues that this agent serves or publishes to. Required. List 1 to 1000 queues.\n",
+		"## `queues`\n\nThe queues that this agent serves or publishes to. A queue without settings of its own can be just its name. Required. List 1 to 1000 queues.\n",
 		"| `agent.drain_timeout` | duration | `30s` | 0s to 24h | live | How long a stopping agent waits for jobs to finish. With 0s, jobs return to the queue at once. With an embedded server, they stay with their workers instead, and the wait can end after 5s unless you set this. |",
 		"| `listen.mode` | permission bits in octal | `\"0660\"` |  |  | The file mode of the app socket. |",
 		"| **`queues[].fair_share.key_from`** | mapping |  |  |  | How to find the tenant of a job that has no key. |",
@@ -88,6 +88,9 @@ func (f field) section() object {
 	properties, required := object{}, []string{}
 	for _, f := range f.fields {
 		p := f.schema(f.Type)
+		if f.isOffIfAbsent() {
+			p = orFalse(p)
+		}
 		p["description"] = f.meaning()
 		if f.Tag.Get("default") != "" && !strings.Contains(f.meaning(), "Default: ") { // that one is no fixed value
 			var v any
@@ -110,6 +113,15 @@ func (f field) section() object {
 	return o
 }
 
+// orFalse lets a value also be false, which removes an inherited one.
+func orFalse(o object) object {
+	either, ok := o["anyOf"].([]object)
+	if !ok {
+		either = []object{o}
+	}
+	return object{"anyOf": append(either, object{"const": false})}
+}
+
 // schema describes a value of a type in the field.
 func (f field) schema(t reflect.Type) object {
 	var o object
@@ -119,9 +131,16 @@ func (f field) schema(t reflect.Type) object {
 	case t.Kind() == reflect.Slice:
 		least, most, _ := f.itemBounds()
 		o = object{"type": []string{"array", "null"}, "items": f.schema(t.Elem()), "minItems": least, "maxItems": most}
+		if f.path == "queues" {
+			name := f.child("name")
+			o["items"] = object{"anyOf": append(name.schema(name.Type)["anyOf"].([]object), f.schema(t.Elem()))}
+		}
 	case t.Kind() == reflect.Map:
 		_, most, _ := f.itemBounds()
 		o = object{"type": []string{"object", "null"}, "additionalProperties": f.schema(t.Elem()), "maxProperties": most}
+		if f.isOffIfAbsent() {
+			o["additionalProperties"] = orFalse(f.schema(t.Elem()))
+		}
 	case f.kind == nil:
 		o = f.section()
 	default:
@@ -191,7 +210,7 @@ func (f field) meaning() string { return comments[f.path] }
 // comments are those of all fields, by their paths.
 var comments = func() map[string]string {
 	all := map[string]string{}
-	for _, name := range []string{"config.go", "queue.go", "events.go", "dashboard.go", "outbox.go"} {
+	for _, name := range []string{"config.go", "queue.go", "events.go", "dashboard.go", "outbox.go", "defaults.go"} {
 		file, err := parser.ParseFile(token.NewFileSet(), name, nil, parser.ParseComments)
 		if err != nil {
 			panic(err)
@@ -215,7 +234,11 @@ var comments = func() map[string]string {
 			t = t.Elem()
 		}
 		for _, part := range f.fields {
-			if byPath[part.path] = all[t.Name()+"."+part.Name]; len(part.fields) > 0 {
+			owner := t.Name()
+			if part.isLoadOnly() {
+				owner = "loadOnly"
+			}
+			if byPath[part.path] = all[owner+"."+part.Name]; len(part.fields) > 0 {
 				note(part)
 			}
 		}

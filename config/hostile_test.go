@@ -93,7 +93,13 @@ capsules: [{name: c, queues: [a, b, c, d]}]
 func TestAliasesAreBounded(t *testing.T) {
 	for name, c := range map[string]struct{ text, want string }{
 		"unknown keys are not unfolded": {bomb() + minimal, "1:1: a0: unknown key"},
-		"in a known place":              {strings.Replace(bomb(), "a0:", "queues:", 1) + "capsules: *a8\n", `1:14: queues[0]: expected a mapping such as {name: orders}, not the text "x"`},
+		"in a known place":              {strings.Replace(bomb(), "a0:", "queues:", 1) + "capsules: *a8\n", "8:5: capsules[0]: expected a mapping, not a list"},
+		"in the defaults":               {bomb() + minimal + "defaults: {retry: {backoff: *a8}, limits: *a8}\n", "defaults.retry.backoff[0]: expected a duration"},
+		"wide, with defaults": {
+			"nats: {url: nats://n}\ndefaults: {}\nqueues:\n- &q {name: q, retry: {backoff: [" + strings.Repeat("1s, ", 99) + "1s]}}\n" + strings.Repeat("- *q\n", 900),
+			"aliases expand to more than 10000 values",
+		},
+		"defaults inside themselves": {minimal + "defaults: &d {limits: *d, retry: {backoff: [*d]}, stepz: *d}\n", "defaults.limits.limits: unknown key"},
 		"wide": {
 			"nats: {url: nats://n}\nqueues:\n- &q {name: q, retry: {backoff: [" + strings.Repeat("1s, ", 99) + "1s]}}\n" + strings.Repeat("- *q\n", 900),
 			"aliases expand to more than 10000 values",

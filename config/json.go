@@ -63,7 +63,7 @@ func (f field) storedValue(v reflect.Value) any {
 	case reflect.Struct:
 		b := []byte("{")
 		for _, f := range f.fields {
-			val := v.FieldByIndex(f.Index)
+			val := f.valueIn(v)
 			if q, ok := v.Interface().(Queue); ok && f.key == "priority_levels" && len(q.LevelNames) > 0 {
 				val = reflect.ValueOf(q.LevelNames)
 			}

@@ -99,11 +99,14 @@ var kinds = map[string]*kind{
 }
 
 // oneOf formats the allowed values for an error message, as "one of a, b, c". It lists at most ten.
-func oneOf(known []string) string {
-	if more := len(known) - 10; more > 0 {
-		return fmt.Sprintf("one of %s, or %d more", strings.Join(known[:10], ", "), more)
+func oneOf(known []string) string { return "one of " + listOf(known, "or") }
+
+// listOf joins at most ten words with commas. The number of further words follows the conjunction.
+func listOf(words []string, conjunction string) string {
+	if more := len(words) - 10; more > 0 {
+		return fmt.Sprintf("%s, %s %d more", strings.Join(words[:10], ", "), conjunction, more)
 	}
-	return "one of " + strings.Join(known, ", ")
+	return strings.Join(words, ", ")
 }
 
 // parseValue parses and validates a scalar value of the setting f. q is the queue in which to look up priority levels,

@@ -63,10 +63,15 @@ func load(path string, adjust func(*decoder)) (*Config, []Problem, error) {
 // the values of variables; if it is nil, no variables are set. Unlike Load, Parse leaves a missing agent.id empty,
 // keeps a relative store_dir as it is, and ignores FAIRLEAD_ALLOW_UNSYNCED.
 func Parse(file string, data []byte, lookup func(string) (string, bool)) (*Config, []Problem, error) {
+	return newDecoder(file, len(data), orNoVariables(lookup)).parse(data)
+}
+
+// orNoVariables returns lookup, or a function that finds no variable if lookup is nil.
+func orNoVariables(lookup func(string) (string, bool)) func(string) (string, bool) {
 	if lookup == nil {
-		lookup = func(string) (string, bool) { return "", false }
+		return func(string) (string, bool) { return "", false }
 	}
-	return newDecoder(file, len(data), lookup).parse(data)
+	return lookup
 }
 
 func exists(path string) bool {
@@ -79,11 +84,12 @@ func exists(path string) bool {
 func (d *decoder) parse(data []byte) (*Config, []Problem, error) {
 	c := new(Config)
 	if n := d.parseDocument(string(data)); n != nil {
-		d.read(n, "", root, reflect.ValueOf(c).Elem())
+		d.read(d.resolve(n), "", root, reflect.ValueOf(c).Elem())
 		c.Agent.ID = sanitizeAgentID(c.Agent.ID)
 		d.validate(c)
 		d.warnOfNames(c)
 		d.warnOfOpenResults(c)
+		d.warnOfMerges(c)
 	}
 	for _, list := range [][]Problem{d.problems, d.warnings} { // sort by position in the file
 		slices.SortStableFunc(list, func(a, b Problem) int { return cmp.Or(a.Line-b.Line, a.Column-b.Column) })

@@ -60,7 +60,7 @@ func (e *Invalid) Unwrap() error { return e.cause }
 // maxProblems problems, it stops the decoder.
 func (d *decoder) problemAt(n *yaml.Node, at, format string, args ...any) {
 	d.bad[at] = true
-	if d.stopped {
+	if d.stopped || d.isRepeat(d.newProblem(n, at, format, args...)) && d.inherits {
 		return
 	}
 	if d.stopped = len(d.problems) == maxProblems; d.stopped {
@@ -92,11 +92,36 @@ func (d *decoder) check(wrong bool, at, format string, args ...any) {
 	}
 }
 
-// warn records a warning about the setting whose path is at, if suspicious is true.
+// warn records a warning about the setting whose path is at, if suspicious is true and somebody wrote the setting.
 func (d *decoder) warn(suspicious bool, at, format string, args ...any) {
-	if n := d.position(at); suspicious && len(d.warnings) < maxProblems {
+	if suspicious && !d.isSupplied(at) {
+		d.warnAt(d.position(at), at, format, args...)
+	}
+}
+
+// warnAt records a warning at the position of the node n.
+func (d *decoder) warnAt(n *yaml.Node, at, format string, args ...any) {
+	if d.inherits {
+		d.warnOnceAt(n, at, format, args...)
+	} else if len(d.warnings) < maxProblems {
 		d.warnings = append(d.warnings, d.newProblem(n, at, format, args...))
 	}
+}
+
+// warnOnceAt is like warnAt, but does not repeat the warning for each queue that uses the node.
+func (d *decoder) warnOnceAt(n *yaml.Node, at, format string, args ...any) {
+	if p := d.newProblem(n, at, format, args...); len(d.warnings) < maxProblems && !d.isRepeat(p) {
+		d.warnings = append(d.warnings, p)
+	}
+}
+
+// isRepeat notes p, and reports whether the same was already said of the same position. That happens if several queues
+// inherit one mistake.
+func (d *decoder) isRepeat(p Problem) bool {
+	p.Path = ""
+	repeat := d.reported[p]
+	d.reported[p] = true
+	return repeat
 }
 
 // position returns the node that locates a setting's path in the file. If the file does not set it, position falls back

@@ -57,6 +57,7 @@ For examples, see the [configuration guide](configuration.md). <!-- make docs wr
 
 - On SIGHUP, the agent applies settings marked *live*, and adds new queues and capsules. Other changes need a restart. That includes deleting a queue or capsule, and removing a queue from a capsule.
 - In paths, ` + "`[]`" + ` means any list item, and ` + "`*`" + ` means a name that you choose.
+- The defaults are those of a queue without [the preset](configuration.md#the-recommended-settings).
 `)
 	root.visit(func(f field) {
 		path, meaning, def, live, required := f.path, descriptions[f.path], f.Tag.Get("default"), "", f.Tag.Get("required") != ""
@@ -76,6 +77,10 @@ For examples, see the [configuration guide](configuration.md). <!-- make docs wr
 			}
 			if bounds != "" {
 				b = fmt.Appendf(b, " List %s.", strings.Replace(bounds, "items", path, 1))
+			}
+			if f.isLoadOnly() {
+				b = append(b, '\n')
+				return
 			}
 			b = append(b, "\n\n| key | type | default | range | live | meaning |\n| --- | --- | --- | --- | --- | --- |\n"...)
 			return
@@ -99,8 +104,9 @@ For examples, see the [configuration guide](configuration.md). <!-- make docs wr
 // visit calls do for every setting below f, depth first and in the order of the struct fields.
 func (f field) visit(do func(field)) {
 	for _, part := range f.fields {
-		do(part)
-		part.visit(do)
+		if do(part); !part.isLoadOnly() { // the settings of defaults are the queue's
+			part.visit(do)
+		}
 	}
 }
 

@@ -74,6 +74,8 @@ func TestSchemaAcceptsWhatParseAccepts(t *testing.T) {
 		at(t, "nats", "embedded: {sync_interval: always}"),
 		at(t, "nats", "url: [nats://a, nats://b]"),
 		at(t, "root", "agent: {drain_timeout: 1m30.5s}"),
+		fileWith("{preset: recommended, storage: {size: 1GiB}, timeout: 1m}", "a", "${Q:-b}", "{name: c, preset: none, timeout: false}"),
+		fileWith("{fair_share: {weights: {a: 2}}}", "{name: q, preset: false, limits: {max_schedules_per_key: false}, storage: {size: false}, fair_share: {weights: {a: false}}}"),
 	} {
 		mustParse(t, text)
 		if err := schema.Validate(instance(t, text)); err != nil {
@@ -105,6 +107,11 @@ func TestSchemaRefusesWhatIsWrongInItself(t *testing.T) {
 		at(t, "queue", "sources: [{stream: S}]"),
 		at(t, "capsule", "concurrency: many"),
 		"nats: {url: nats://n}\nqueues: [{}]\n",
+		fileWith("{name: q}", "q"),
+		fileWith("{preset: best}", "q"),
+		fileWith("{storage: {size: 4GB}}", "q"),
+		fileWith("{retry: false}", "q"),
+		fileWith("{}", "a b"),
 	} {
 		if _, _, err := Parse("f.yaml", []byte(text), nil); err == nil {
 			t.Errorf("Parse accepts\n%s", text)
@@ -180,6 +187,9 @@ func TestSchemaDefaultsAreTheParsersDefaults(t *testing.T) {
 
 func withDefaults(root map[string]any, list string, into map[string]any) map[string]any {
 	items := root["properties"].(map[string]any)[list].(map[string]any)["items"]
+	if forms, ok := items.(map[string]any)["anyOf"].([]any); ok {
+		items = forms[len(forms)-1] // the others are names
+	}
 	for name, v := range defaultsOf(items) {
 		into[name] = v
 	}
@@ -191,6 +201,9 @@ func withDefaults(root map[string]any, list string, into map[string]any) map[str
 func defaultsOf(section any) map[string]any {
 	values := make(map[string]any)
 	properties, _ := section.(map[string]any)["properties"].(map[string]any)
+	if forms, _ := section.(map[string]any)["anyOf"].([]any); len(forms) == 2 && forms[1].(map[string]any)["const"] == false {
+		return defaultsOf(forms[0])
+	}
 	for name, p := range properties {
 		setting := p.(map[string]any)
 		if def, ok := setting["default"]; ok {

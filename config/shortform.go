@@ -20,6 +20,7 @@ var sectionExamples = map[string]string{
 	"metrics":      "{top_keys: 10}",
 	"readiness":    "{broker: false}",
 	"outbox":       "{url: env:DATABASE_URL}",
+	"defaults":     "{preset: recommended}",
 	"queues":       "{name: orders}",
 	"capsules":     "{name: primary, queues: [orders]}",
 	"compress":     "{min_bytes: 1KiB}",

@@ -39,9 +39,13 @@ func (d *decoder) warnOfKeptPayloads(at string, q *Queue) {
 	if size <= 0 || !d.isValid(setting) {
 		return
 	}
+	holder := "storage.history_bytes"
+	if d.isSupplied(at + "." + holder) {
+		holder = "the history's stream of " + formatSize(room)
+	}
 	d.warn(room > 0 && q.History.MaxJobs > room/size, setting,
-		"storage.history_bytes holds fewer than %d payloads of this size, but history.max_jobs is %d, so ended jobs can be dropped early: "+
-			"raise storage.history_bytes, or lower max_payload or max_jobs", room/size+1, q.History.MaxJobs)
+		"%s holds fewer than %d payloads of this size, but history.max_jobs is %d, so ended jobs can be dropped early: "+
+			"raise storage.history_bytes, or lower max_payload or max_jobs", holder, room/size+1, q.History.MaxJobs)
 	d.warn(size > largestKeptPayload, setting,
 		"a payload is kept only if it takes less than 3/8 of a NATS message. That is 380KiB on an external server with the default max_payload, and 3MiB on an embedded one")
 }

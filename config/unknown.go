@@ -51,6 +51,9 @@ var foreignNames = []struct{ words, in, setting, note string }{
 func suggestKey(f field, key string) string {
 	word, first := normalizeKey(key), f.fields[0]
 	section := strings.TrimSuffix(first.path, first.key)
+	if section == "" && word == "preset" {
+		return didYouMean(section, "defaults.preset") + "?"
+	}
 	// In other sections, the same words mean other things. For example, nats.timeout is not a job's timeout.
 	if top, _, _ := strings.Cut(section, "."); top == "" || top == "queues[]" || top == "capsules[]" {
 		for _, h := range foreignNames {

@@ -101,7 +101,11 @@ func (d *decoder) checkQueue(at string, q *Queue) {
 		d.check(l.MaxMessages+l.MaxBytes+l.MaxMessagesPerKey > 0, limits+".overflow", "the value is \"none\", but the queue has limits: write \"reject\" or \"ring\", or remove the limits")
 		q.Limits.Overflow = OverflowReject // equivalent without limits, and stored definitions have it in this form
 	}
-	d.check(l.MaxBytes > 0 && l.MaxPayload > l.MaxBytes, limits+".max_payload", "the value is %s, but a job that large would not fit into max_bytes (%s)", formatSize(l.MaxPayload), formatSize(l.MaxBytes))
+	room := "max_bytes"
+	if d.isSupplied(limits + ".max_bytes") {
+		room = "the jobs' part of storage.size"
+	}
+	d.check(l.MaxBytes > 0 && l.MaxPayload > l.MaxBytes, limits+".max_payload", "the value is %s, but a job that large would not fit into %s (%s)", formatSize(l.MaxPayload), room, formatSize(l.MaxBytes))
 	// A ring evicts a job by taking it as a worker would. That is not possible if the queue limits how its jobs are
 	// taken.
 	for i, set := range []bool{q.SingleActiveConsumer, q.OrderedKeys, q.ConcurrencyPerKey > 0} {

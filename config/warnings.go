@@ -118,8 +118,8 @@ func (d *decoder) keyName(key *yaml.Node, at string, taken map[string]pair) stri
 	if strings.HasPrefix(name, "*") || strings.HasSuffix(name, "*") {
 		warning = "* is not a wildcard here, so this key names one tenant: use plans.default for all other tenants"
 	}
-	if warning = cmp.Or(warning, textWarning(key.Value, name, false)); warning != "" && len(d.warnings) < maxProblems {
-		d.warnings = append(d.warnings, d.newProblem(key, join(at, key.Value), "%s", warning))
+	if warning = cmp.Or(warning, textWarning(key.Value, name, false)); warning != "" {
+		d.warnAt(key, join(at, key.Value), "%s", warning)
 	}
 	return name
 }

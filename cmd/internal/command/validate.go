@@ -81,19 +81,34 @@ func (a *app) validateCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "validate --config FILE",
 		Short: "Check a configuration file, and optionally the NATS connection and permissions",
+		Long: `Check a configuration file, and report all of its problems with their lines.
+
+With --expand, print the file with each queue's settings written out, including those from the preset,
+from defaults and from storage.size. Secrets and variables stay as they are written, unless a switch or
+a size needs their value. Fairlead 1.4 can read the result, so use it for a rollback.`,
 		Example: `  fairlead validate --config fairlead.yaml
-  fairlead validate --config fairlead.yaml --connect`,
+  fairlead validate --config fairlead.yaml --connect
+  fairlead validate --config fairlead.yaml --expand > expanded.yaml`,
 		Args: cobra.NoArgs,
 	}
 	path := command.Flags().String("config", "", "path of the configuration file")
 	connect := command.Flags().Bool("connect", false, "also connect to NATS, check the permissions, and compare the file's queue settings with those that the agents use now")
+	expand := command.Flags().Bool("expand", false, "print the file with all that each queue inherits written out")
 	timeout := 30 * time.Second
 	addDurationFlag(command, &timeout, "timeout", time.Millisecond, "how long --connect may take")
 	command.RunE = func(command *cobra.Command, _ []string) error {
 		if command.Flags().Changed("timeout") && !*connect {
 			return usagef("--timeout needs --connect")
 		}
-		cfg, err := a.loadConfig(*path)
+		var expanded []byte
+		load := config.LoadForTools
+		if *expand {
+			load = func(path string) (cfg *config.Config, warnings []config.Problem, err error) {
+				cfg, expanded, warnings, err = config.LoadExpanded(path)
+				return cfg, warnings, err
+			}
+		}
+		cfg, err := a.loadRequired(load, *path)
 		if err != nil {
 			return err
 		}
@@ -104,6 +119,10 @@ func (a *app) validateCommand() *cobra.Command {
 			if err := a.checkConnection(command.Context(), cfg, timeout); err != nil {
 				return err
 			}
+		}
+		if *expand {
+			_, err = a.stdout.Write(expanded)
+			return err
 		}
 		_, err = fmt.Fprintf(a.stdout, "%s is valid: %s, %s\n", *path, countOf(len(cfg.Queues), "queue"), countOf(len(cfg.Capsules), "capsule"))
 		return err
