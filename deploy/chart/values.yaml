@@ -12,17 +12,9 @@ config:
     socket: /run/fairlead/agent.sock
     mode: "0660"
     probes_http: ":9464"
-  # For example, a queue whose workers and storage are shared fairly.
-  #   - name: orders
-  #     priority_levels: [high, medium, low]
-  #     fair_share: {by: time, spare_slots: true, slow_start: true, storage: true}
-  #     history: 24h
-  #     retry: {max_attempts: 12, backoff: [5s, 15s, 1m, 5m, 15m, 30m, 1h, 2h, 4h, 8h]}
-  #     unknown_kind_grace: 15m
-  #     steps: true
-  #     dead_letters: {overflow: ring}
-  #     limits: {max_bytes: 1GiB, max_schedules_per_key: 1000}
-  #     storage: {journal_bytes: 1GiB, delayed_bytes: 1GiB, dead_letter_bytes: 256MiB, history_bytes: 256MiB, step_bytes: 256MiB, schedule_bytes: 64MiB}
+  # Start with these two settings. The chart itself sets no preset, because that would change the queues of existing releases.
+  #   defaults: {preset: recommended}
+  #   queues: [orders]
   queues: []
 
 # Accepts a NATS without sync_interval: always, on which a power cut can lose confirmed jobs. It applies to agents and setup.

@@ -7,11 +7,13 @@ listen:
   socket: run/agent.sock
   probes_http: ""
 
+defaults: {preset: recommended}
+
 queues:
   - name: alerts
     priority_levels: [critical, error, warning, info] # strict: no warning while an error waits
     default_priority: info
-    fair_share: true # by service: one that floods does not bury the others of its severity
+    fair_share: {by: turns} # by service: one that floods does not bury the others of its severity
     ttl: 1h # an alert that nobody looked at for an hour is history
     limits: {max_messages: 10000, overflow: ring} # in a flood the oldest info goes, never a critical one for it
 

@@ -1,3 +1,3 @@
+defaults: {preset: recommended}
 queues:
-  - name: celery # Celery's default queue
-    fair_share: {by: time, spare_slots: true, slow_start: true} # as fairlead init writes it
+  - celery # Celery's default queue

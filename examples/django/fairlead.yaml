@@ -6,8 +6,7 @@ listen:
   probes_http: ""
   dashboard_http: ""
 
+defaults: {preset: recommended}
+
 queues:
-  - name: default # Django's default queue
-    fair_share: true
-    priority_levels: [high, medium, low]
-    history: 24h # for get_result
+  - default # Django's default queue

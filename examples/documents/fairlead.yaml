@@ -3,6 +3,8 @@
 nats:
   url: nats://nats:4222
 
+defaults: {preset: recommended}
+
 queues:
   - name: documents
     fair_share: {by: turns}

@@ -11,11 +11,13 @@ listen:
   socket: run/agent.sock
   probes_http: "" # the default, 127.0.0.1:9464, answers /livez, /readyz and /metrics
 
+defaults: {preset: recommended}
+
 queues:
   - name: orders
     priority_levels: [high, medium, low] # strict: nothing low while anything higher waits
     fair_share:
-      enabled: true # tenants take turns inside a level, however much one of them sends
+      by: turns # tenants take turns inside a level, however much one of them sends
       weights: {acme: 3} # acme gets three turns for one of everybody else
 
 capsules:

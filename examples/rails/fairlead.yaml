@@ -8,6 +8,7 @@ listen:
   probes_http: ""
   dashboard_http: ""
 
+defaults: {preset: recommended}
+
 queues:
-  - name: default
-    fair_share: true
+  - default

@@ -7,6 +7,8 @@ listen:
   socket: run/agent.sock
   probes_http: ""
 
+defaults: {preset: recommended}
+
 queues:
   - name: invoices
     priority_levels: [urgent, normal, replay]

@@ -7,6 +7,8 @@ listen:
   socket: run/agent.sock
   probes_http: ""
 
+defaults: {preset: recommended}
+
 queues:
   - name: jobs
     priority_levels: [interactive, minutes, best_effort]

@@ -10,9 +10,11 @@ listen:
   socket: run/agent.sock
   probes_http: ""
 
+defaults: {preset: recommended}
+
 queues:
   - name: renders
-    fair_share: true
+    fair_share: {by: turns}
     plans: # in_flight: of one tenant at once, over all agents
       default: {in_flight: 4}
       premium: {in_flight: 8, weight: 3}

@@ -27,7 +27,7 @@ func starterQueue(t *testing.T, edits ...string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	text := regexp.MustCompile(`bytes: \d+[MG]iB`).ReplaceAllString("queues:\n"+harness.StarterQueue(string(file), "q"), "bytes: 2MiB")
+	text := regexp.MustCompile(`bytes: \d+[MG]iB`).ReplaceAllString("queues:\n"+harness.StarterQueue(t, string(file), "q"), "bytes: 2MiB")
 	for edit := range slices.Chunk(edits, 2) {
 		if !strings.Contains(text, edit[0]) {
 			t.Fatalf("the file of init has no %q", edit[0])

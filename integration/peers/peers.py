@@ -70,7 +70,8 @@ def queues_from_init(binary: str, queue: str, folder: Path) -> Path:
     path = folder / "init.yaml"
     if re.search(r"(?m)^\s+init\s", subprocess.check_output([binary, "--help"], text=True)):
         subprocess.run([binary, "init", "--config", str(path)], check=True, stdout=subprocess.DEVNULL)
-        settings = re.sub(r"(?m)^nats:\n(  .*\n)+", "", path.read_text()).replace("name: default", f"name: {queue}", 1)
+        settings = re.sub(r"(?m)^nats:\n(  .*\n)+", "", path.read_text())
+        settings = re.sub(r"(?m)^(  - (name: )?)default$", rf"\g<1>{queue}", settings)
     else:
         settings = f"queues:\n  - {{name: {queue}, fair_share: true}}\n"
     path.write_text(settings)

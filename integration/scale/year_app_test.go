@@ -49,16 +49,17 @@ func fileFromInit(t *testing.T) string {
 var sizeSetting = regexp.MustCompile(`bytes: (\d+)([MG])iB`)
 
 // scaledQueues returns a copy of the file's queue for each name, with all sizes divided by scale.
-func scaledQueues(file string, names []string, scale int) string {
-	file = sizeSetting.ReplaceAllStringFunc(file, func(setting string) string {
+func scaledQueues(t *testing.T, file string, names []string, scale int) string {
+	t.Helper()
+	text := "queues:\n"
+	for _, name := range names {
+		text += harness.StarterQueue(t, file, name)
+	}
+	text = sizeSetting.ReplaceAllStringFunc(text, func(setting string) string {
 		parts := sizeSetting.FindStringSubmatch(setting)
 		size, _ := strconv.Atoi(parts[1])
 		return fmt.Sprint("bytes: ", max(size<<map[string]int{"M": 20, "G": 30}[parts[2]]/scale, 1<<20)) // the least valid size
 	})
-	text := "queues:\n"
-	for _, name := range names {
-		text += harness.StarterQueue(file, name)
-	}
 	return text + "capsules: [{name: app, concurrency: 100, queues: [" + strings.Join(names, ", ") + "]}]\n"
 }
 
@@ -86,7 +87,7 @@ func startOrdinaryApp(t *testing.T, shape appShape, file string, scale int) *ord
 		T: t, appShape: shape, scale: scale, slots: 100, server: harness.StartNATSWith(t, "jetstream {max_file_store: 16GB}"),
 		handlers: map[string]func(api.Delivery) api.Settlement{}, ended: map[string]bool{}, open: map[string]int{}, runs: map[string]int{},
 	}
-	a.settings = harness.Settings{ID: "a", NATS: a.server.URL, YAML: scaledQueues(file, shape.queues, scale)}
+	a.settings = harness.Settings{ID: "a", NATS: a.server.URL, YAML: scaledQueues(t, file, shape.queues, scale)}
 	a.start()
 	return a
 }

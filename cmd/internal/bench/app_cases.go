@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"gopkg.in/yaml.v3"
+
+	"github.com/fairlead/fairlead/config"
 )
 
 // appLoad describes a case that runs the queue from init, with workers that are separate processes.
@@ -98,10 +100,14 @@ func (o *Options) historyJobs() int {
 
 // initQueues returns the queues of init's file as a section of a configuration, with the changes that case c needs.
 func (o *Options) initQueues(c Case) (string, error) {
+	expanded, err := config.Expand("init's file", []byte(o.InitFile), nil) // a baseline may not know the preset
+	if err != nil {
+		return "", fmt.Errorf("bench: %w", err)
+	}
 	var file struct {
 		Queues []map[string]any `yaml:"queues"`
 	}
-	if err := yaml.Unmarshal([]byte(o.InitFile), &file); err != nil || len(file.Queues) != 1 {
+	if err := yaml.Unmarshal(expanded, &file); err != nil || len(file.Queues) != 1 {
 		return "", fmt.Errorf("bench: init's file: %w", cmp.Or(err, errors.New("it must have one queue")))
 	}
 	queue := file.Queues[0]

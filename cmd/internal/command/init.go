@@ -33,15 +33,14 @@ func (a *app) initCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "init [--embedded] [--config FILE]",
 		Short: "Write a configuration file with the recommended settings",
-		Long: `Write a short configuration file with comments. The file defines one queue whose workers and storage
-are shared fairly between tenants. The queue has three priority levels, steps, schedules, and a
-history of ended jobs. Retries last about a day, and a job of a new kind waits up to 15 minutes
-for a worker that knows it. When dead letters fill their room, the oldest are dropped.
+		Long: `Write a short configuration file that gives every queue the preset "recommended". Such a queue shares
+its workers and its storage fairly between tenants. It has three priority levels, steps, schedules, and
+a history of ended jobs. Retries last about a day. "fairlead validate --expand" prints all its settings.
 
-The settings are under x-defaults, so a further queue is one line: - {name: emails, <<: *defaults}
+The file has the queue "default". A further queue is one line with its name: - emails
 
-The sizes need a NATS server with 4 GiB of storage for each queue. Lower them for a smaller server.
-On a cluster, each queue gets three replicas. An existing file is never overwritten.
+Each queue needs 4 GiB of a NATS server's storage limit. For a smaller server, set storage.size under
+defaults. On a cluster, each queue gets three replicas. An existing file is never overwritten.
 
 With --embedded, the agent needs no NATS server. It stores the jobs in /var/lib/fairlead, and syncs
 every write. The Debian and RPM packages install this file. See docs/one-host.md.`,

@@ -19,15 +19,8 @@ func TestInitWritesTheRecommendedSettingsOnce(t *testing.T) {
 	if s.mustRun(0, "validate", "--config", "fairlead.yaml"); s.errs.String() != "" {
 		t.Errorf("validate warns: %s", s.errs.String())
 	}
-	uncommented := strings.NewReplacer("# creds:", "creds:", "# replicas:", "replicas:", "# timeout:", "timeout:", "# plans:", "plans:", "#   default:", "  default:",
-		"# app_cancel:", "app_cancel:").Replace(starterConfig)
-	cfg, warnings, err := config.Parse("fairlead.yaml", []byte(uncommented), nil)
-	if err != nil || len(warnings) > 0 {
-		t.Fatal(err, warnings)
-	}
-	if q := cfg.Queues[0]; !q.FairShare.Enabled || q.Levels != 3 || q.History == nil || q.Plans[config.DefaultPlan].InFlight == 0 || q.Storage.Replicas != 3 ||
-		!q.AppCancelSingle || q.Limits.MaxSchedulesPerKey == 0 {
-		t.Errorf("the queue is %+v", q)
+	if lines := strings.Count(starterConfig, "\n"); lines > 12 {
+		t.Errorf("the file has %d lines", lines)
 	}
 
 	if err := os.WriteFile("mine.yaml", []byte("mine"), 0o600); err != nil {
@@ -39,15 +32,15 @@ func TestInitWritesTheRecommendedSettingsOnce(t *testing.T) {
 	}
 }
 
-func TestTheQueuesAndTheHistoryInInitsCommentsWork(t *testing.T) {
-	text := strings.NewReplacer("  # - {", "  - {", "  history: 24h", "  #", "# history:", "history:").Replace(starterConfig)
+func TestTheSettingsInInitsCommentsWorkForEveryQueue(t *testing.T) {
+	text := strings.ReplaceAll(starterConfig, "\n  # ", "\n  ") + "  - emails\n  - {name: imports, limits: {in_flight: 5}}\n"
 	cfg, warnings, err := config.Parse("fairlead.yaml", []byte(text), nil)
 	if err != nil || len(warnings) > 0 || len(cfg.Queues) != 3 {
 		t.Fatal(err, warnings)
 	}
-	emails, imports, first := cfg.Queues[0], cfg.Queues[1], cfg.Queues[2]
-	if imports.Limits.InFlight != 5 {
-		t.Errorf("the extended limits are %+v", imports.Limits)
+	first, emails, imports := cfg.Queues[0], cfg.Queues[1], cfg.Queues[2]
+	if !first.StartsSlowly() || first.Levels != 3 || first.Timeout != 30*time.Minute || first.History.MaxAge != 24*time.Hour || imports.Limits.InFlight != 5 {
+		t.Errorf("the queues are\n%+v\n%+v", first, imports)
 	}
 	emails.Name, imports.Name, imports.Limits.InFlight = first.Name, first.Name, first.Limits.InFlight
 	if !reflect.DeepEqual(emails, first) || !reflect.DeepEqual(imports, first) {
@@ -60,8 +53,8 @@ func TestTheQueuesAndTheHistoryInInitsCommentsWork(t *testing.T) {
 }
 
 func TestAMistakeInInitsSharedSettingsIsReportedAtItsLine(t *testing.T) {
-	before, _, _ := strings.Cut(starterConfig, "steps: true")
-	text := strings.Replace(starterConfig, "steps: true", "stepz: true", 1)
+	before, _, _ := strings.Cut(starterConfig, "# timeout:")
+	text := strings.Replace(starterConfig, "# timeout:", "timeoutz:", 1) + "  - emails\n"
 	_, _, err := config.Parse("fairlead.yaml", []byte(text), nil)
 	place := fmt.Sprintf("fairlead.yaml:%d:3:", strings.Count(before, "\n")+1)
 	if err == nil || strings.Count(err.Error(), "fairlead.yaml:") != 1 || !strings.Contains(err.Error(), place) {
@@ -85,8 +78,8 @@ func TestInitSetsSizesAndNoOtherLimit(t *testing.T) {
 		}
 		total += size
 	}
-	if total >= 4<<30 || !strings.Contains(starterConfig, fmt.Sprintf("%d MiB together", total>>20)) {
-		t.Errorf("the sizes add up to %d MiB, which the file must say, and which must fit into the 4 GiB that the help names", total>>20)
+	if total != 3904<<20 {
+		t.Errorf("the sizes add up to %d MiB, which the manual must say, and which must fit into the 4 GiB that the help names", total>>20)
 	}
 }
 

@@ -54,22 +54,21 @@ func shippedFiles(t *testing.T) map[string]string {
 	if err != nil || len(files) < 2 {
 		t.Fatalf("found %d files in deploy/: %v", len(files), err)
 	}
-	commented := regexp.MustCompile(`(?m)^  #   - name: .*\n(  #     .*\n)+`).FindString(read("deploy/chart/values.yaml"))
-	files["deploy/chart/values.yaml"] = "queues:\n" + strings.ReplaceAll(commented, "  #   ", "  ")
-	files["docs/kubernetes.md"] = regexp.MustCompile(`(?m)^  queues:\n(    .*\n)+`).FindString(read("docs/kubernetes.md"))
+	commented := regexp.MustCompile(`(?m)^  #   defaults: .*\n(  #   .*\n)+`).FindString(read("deploy/chart/values.yaml"))
+	files["deploy/chart/values.yaml"] = strings.ReplaceAll(commented, "  #   ", "")
+	files["docs/kubernetes.md"] = regexp.MustCompile(`(?m)^  defaults: .*\n(  .*\n)+`).FindString(read("docs/kubernetes.md"))
 	return files
 }
 
 // onlyQueue returns the settings of the one queue in text, with defaults, and without its name and its replicas.
 func onlyQueue(t *testing.T, text string) config.Queue {
 	t.Helper()
-	var file struct{ Queues []map[string]any }
+	var file struct {
+		Defaults map[string]any
+		Queues   []any
+	}
 	if err := yaml.Unmarshal([]byte(text), &file); err != nil || len(file.Queues) != 1 {
 		t.Fatalf("want one queue (%v) in\n%s", err, text)
-	}
-	file.Queues[0]["name"] = "q"
-	if storage, ok := file.Queues[0]["storage"].(map[string]any); ok {
-		delete(storage, "replicas")
 	}
 	queues, err := yaml.Marshal(file)
 	if err != nil {
@@ -79,5 +78,7 @@ func onlyQueue(t *testing.T, text string) config.Queue {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return cfg.Queues[0]
+	q := cfg.Queues[0]
+	q.Name, q.Storage.Replicas = "q", 0
+	return q
 }

@@ -1,7 +1,7 @@
 {{- with .Values.autoscaling }}
 {{- if .enabled }}
 {{- $queues := list }}
-{{- range $.Values.config.queues }}{{ $queues = append $queues .name }}{{ end }}
+{{- range $.Values.config.queues }}{{ if kindIs "map" . }}{{ $queues = append $queues .name }}{{ else }}{{ $queues = append $queues . }}{{ end }}{{ end }}
 {{- $which := printf "{namespace=%q, queue=~%q}" $.Release.Namespace (join "|" $queues) }}
 apiVersion: keda.sh/v1alpha1
 kind: ScaledObject

@@ -81,8 +81,8 @@ func TestTheClusterKeepsAJobWithoutItsFirstServer(t *testing.T) {
 		servers = append(servers, server)
 	}
 	text, _, _ := strings.Cut(read(t, "compose/fairlead.yaml"), "listen:")
-	_, queues, _ := strings.Cut(read(t, "compose/fairlead.yaml"), "\nx-defaults:")
-	file := write(t, t.TempDir(), "fairlead.yaml", strings.Replace(text, "/run/secrets/nats_password", "env:PASSWORD", 1)+"x-defaults:"+queues)
+	_, queues, _ := strings.Cut(read(t, "compose/fairlead.yaml"), "\ndefaults:")
+	file := write(t, t.TempDir(), "fairlead.yaml", strings.Replace(text, "/run/secrets/nats_password", "env:PASSWORD", 1)+"defaults:"+queues)
 	setup, agent := append(variables("setup"), "PASSWORD=s"), append(variables("agent"), "PASSWORD=a")
 	eventually(t, "the setup succeeds", func() bool { // NATS drops requests until it has a leader, for which Compose waits
 		cmd := exec.CommandContext(t.Context(), fairlead, "setup", "--config", file, "--timeout", "5s")

@@ -158,3 +158,14 @@ func TestOnlyAgentsGetTheURLOfTheOutbox(t *testing.T) {
 		}
 	}
 }
+
+func TestQueuesCanBeNamesAndThePresetIsTheUsersChoice(t *testing.T) {
+	const queues = "config: {queues: [mail, {name: orders, timeout: 1m}]}"
+	texts := strings.Join(chart.Render(t, chart.Folder, append(chart.Everything(t), queues)...), "\n")
+	if !strings.Contains(texts, `queue=~"mail|orders"`) {
+		t.Errorf("the autoscaler does not ask for both queues:\n%s", texts)
+	}
+	if file := find[*corev1.ConfigMap](t, rendered(t, queues)).Data["fairlead.yaml"]; !strings.Contains(file, "- mail") || strings.Contains(file, "preset") {
+		t.Errorf("the file is\n%s", file)
+	}
+}

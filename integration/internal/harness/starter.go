@@ -1,25 +1,41 @@
 package harness
 
 import (
-	"regexp"
+	"slices"
 	"strings"
+	"testing"
+
+	"gopkg.in/yaml.v3"
+
+	"github.com/fairlead/fairlead/config"
 )
 
-var (
-	sharedSettings = regexp.MustCompile(`(?m)^x-defaults: &defaults\n((?:  .*\n)+)`)
-	yamlAnchor     = regexp.MustCompile(` &\w+`)
-)
-
-// StarterQueue takes the file that init writes, and returns an entry for the list of queues that spells out its shared settings.
-// Tests can then edit each of several entries by itself.
-func StarterQueue(file, name string) string {
-	entry, shared := "  - name: "+name+"\n", sharedSettings.FindStringSubmatch(file)
-	if shared == nil { // an older init has written them into its queue
-		_, settings, _ := strings.Cut(file, "  - name: default\n")
-		return entry + settings
+// StarterQueue takes the file that any release's init writes, and returns an entry for the list of queues that spells out
+// its settings. Tests can then edit each of several entries by itself. The settings under limits and storage have one
+// line each, and so has every other section.
+func StarterQueue(t testing.TB, file, name string) string {
+	t.Helper()
+	expanded, err := config.Expand("fairlead.yaml", []byte(file), nil)
+	if err != nil {
+		t.Fatal(err)
 	}
-	for line := range strings.Lines(shared[1]) {
-		entry += "  " + yamlAnchor.ReplaceAllString(line, "")
+	var parts struct{ Queues []yaml.Node }
+	if err := yaml.Unmarshal(expanded, &parts); err != nil || len(parts.Queues) != 1 {
+		t.Fatalf("want one queue (%v) in\n%s", err, expanded)
 	}
-	return entry
+	for setting := range slices.Chunk(parts.Queues[0].Content, 2) {
+		switch key, value := setting[0].Value, setting[1]; {
+		case key == "name":
+			value.Value = name
+		case key != "limits" && key != "storage":
+			value.Style = yaml.FlowStyle
+		}
+	}
+	var text strings.Builder
+	encoder := yaml.NewEncoder(&text)
+	encoder.SetIndent(2)
+	if err := encoder.Encode(parts); err != nil {
+		t.Fatal(err)
+	}
+	return strings.TrimPrefix(text.String(), "queues:\n")
 }

@@ -63,7 +63,10 @@ def queues_from_init(binary: Path, folder: Path, replicas: int) -> str:
     """Return the queues of the file that the binary's init writes, with the given number of replicas."""
     path = folder / "init.yaml"
     subprocess.run([binary, "init", "--config", path], check=True, stdout=subprocess.DEVNULL)
-    queues, found = re.subn(r"# replicas: \d+", f"replicas: {replicas}", re.sub(r"(?m)^nats:\n(  .*\n)+", "", path.read_text()))
+    queues = re.sub(r"(?m)^nats:\n(  .*\n)+", "", path.read_text())
+    queues, found = re.subn(r"(?m)^defaults:\n", f"defaults:\n  storage: {{replicas: {replicas}}}\n", queues)
+    if not found:  # a baseline from before the preset
+        queues, found = re.subn(r"# replicas: \d+", f"replicas: {replicas}", queues)
     if found != 1:
         raise TrialError(f"the file from {binary} init has no place for the number of replicas")
     return queues

@@ -52,7 +52,7 @@ class Fairlead(System):
         sandbox.call([self._binary, "init", "--embedded", "--config", file])
         edits = {"/var/lib/fairlead": str(sandbox.folder / "store")}
         if limit:
-            edits["# plans:"] = f"plans: {{default: {{in_flight: {limit}}}}}"
+            edits["defaults:\n"] = f"defaults:\n  plans: {{default: {{in_flight: {limit}}}}}\n"
         text = file.read_text()
         for old, new in edits.items():
             if old not in text:

@@ -35,7 +35,7 @@ class Errors(World):
         self.send("early", "fills it", {"queue": "tiny"})
         for settings, options, error, text in [
             ({"broker_url": f"fairlead://{self.folder}/none.sock"}, {}, OperationalError, "no agent answers on .*none.sock.*fairlead run --dev"),
-            ({}, {"queue": "no.such"}, OperationalError, r"no queue for 'no\.such': add \{name: no-such, fair_share.*queue_names.*no-such, <<: \*defaults"),
+            ({}, {"queue": "no.such"}, OperationalError, r"no queue for 'no\.such': add no-such to the queues.*queue_names.*no-such, preset: recommended"),
             ({}, {"queue": "tiny"}, OperationalError, "queue_full"),
             ({}, {"priority": "high"}, ValueError, "priority is 'high': use a whole number"),
             ({"broker_url": "fairlead://localhost:6379/0"}, {}, ImproperlyConfigured, "write fairlead:// or fairlead:///path"),
@@ -54,7 +54,7 @@ class Errors(World):
 
     def test_a_worker_does_not_start_with_a_mistake(self):
         for flags, settings, text in [
-            (["-Q", "celery,no.such,other"], {}, "{name: no-such, fair_share: true}, {name: other, fair_share: true}"),
+            (["-Q", "celery,no.such,other"], {}, "add no-such, other to the queues"),
             ([], {"result_backend": "rpc://"}, "set result_backend to Redis or a database"),
         ]:
             worker = self.celery("worker", "-P", "solo", "--without-mingle", *flags, **settings)

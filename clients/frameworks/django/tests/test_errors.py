@@ -54,7 +54,7 @@ class TestSettings(Case):
         self.assertEqual(problems(), [])
         ((check, text),) = problems(deploy=True)
         self.assertEqual(check, "fairlead.E002")
-        self.assertIn("add {name: shop-mail, fair_share: true}", text)
+        self.assertIn("add shop-mail to the queues", text)
         with override_settings(TASKS=backend(tenant="shop.tenant_of", queue_names={"shop.mail": "default"})):
             self.assertEqual(sorted(check for check, _ in problems(deploy=True)), ["fairlead.W003", "fairlead.W004"])
 

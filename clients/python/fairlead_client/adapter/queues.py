@@ -238,11 +238,10 @@ class Queues:
 
     def _undeclared(self, names: list[str]) -> FairleadError:
         missing = list(dict.fromkeys(map(self.name, names)))
-        entries = ", ".join(f"{{name: {ours}, fair_share: true}}" for ours in missing)
         return FairleadError(
             "unknown_queue",
-            f"the agent has no queue for {', '.join(map(repr, names))}: add {entries} to the queues in its configuration, "
-            f"or choose an existing queue in {self._setting}. If that file has &defaults, as fairlead init writes it, "
-            f"add each queue as {{name: {missing[0]}, <<: *defaults}} instead",
+            f"the agent has no queue for {', '.join(map(repr, names))}: add {', '.join(missing)} to the queues in its configuration, "
+            f"or choose an existing queue in {self._setting}. A queue is just its name in a file with "
+            f"defaults: {{preset: recommended}}. In any other file, write {{name: {missing[0]}, preset: recommended}}",
             status=404,
         )

@@ -15,7 +15,7 @@ is ActiveState failed "the file is wrong"
 is ExecMainStatus 78 "the file is wrong"
 is NRestarts 0 "a wrong file does not get right by trying again"
 
-sed 's/name: default/name: orders/' init.yaml >/etc/fairlead/fairlead.yaml
+sed 's/- default/- orders/' init.yaml >/etc/fairlead/fairlead.yaml
 systemctl start fairlead || fail "it does not start"
 fairlead wait
 runuser -u fairlead -- fairlead publish orders 'an order' || fail "it does not take a message"
