@@ -184,7 +184,7 @@ type Limits struct {
 	Burst int `yaml:"burst" range:"1 1000000"`
 	// The total cost that jobs may use in a period, across all agents. Absent: no limit.
 	CostRate CostRate `yaml:"cost_rate"`
-	// The most that the budget of `cost_rate` can hold. Default: the amount of cost_rate.
+	// The most that the budget of `cost_rate` can hold. Default: the amount of cost_rate, or a sixtieth of an amount per minute.
 	CostBurst int64 `yaml:"cost_burst" range:"1 1000000000000"`
 }
 

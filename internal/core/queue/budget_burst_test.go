@@ -8,6 +8,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/fairlead/fairlead/config"
+	"github.com/fairlead/fairlead/internal/core/journal"
 )
 
 // withBudget returns a definition with a budget for the whole queue, or for each tenant.
@@ -106,6 +107,60 @@ func TestASpentBudgetNamesItsBurst(t *testing.T) {
 			if held := s.q.Numbers(s.now, 1).Held; len(held) != 1 || !strings.Contains(held[0].Says, want) {
 				t.Errorf("budget of the queue %v: got %+v, want %q", ofQueue, held, want)
 			}
+		}
+	}
+}
+
+// startedWithin runs jobs of one cost for as long as the budget allows during d, and returns how many have started.
+func startedWithin(s *stream, d time.Duration, cost int64) (started int) {
+	for end := s.now.Add(d); s.now.Before(end); {
+		if s.q.Pulse(s.now).Waiting == 0 {
+			s.publishCosting(1, "p0.a", cost)
+		}
+		if got := s.next(1); len(got) == 1 {
+			started++
+			s.ack(got)
+		} else {
+			s.now = s.now.Add(100 * time.Millisecond)
+		}
+	}
+	return started
+}
+
+func TestAQueuesBudgetForAMinuteHoldsOneSecondsRefill(t *testing.T) {
+	perMinute := config.CostRate{Cost: 6000, Per: time.Minute}
+	for name, c := range map[string]struct {
+		def               config.Queue
+		cost              int64
+		atOnce, inAMinute int
+	}{
+		"a queue's minute":         {withBudget(true, perMinute, 0), 100, 1, 61},
+		"a job above the burst":    {withBudget(true, perMinute, 0), 2000, 1, 4},
+		"less than one per second": {withBudget(true, config.CostRate{Cost: 6, Per: time.Minute}, 0), 1, 1, 6},
+		"a written burst":          {withBudget(true, perMinute, 6000), 100, 60, 120},
+		"a plan":                   {withBudget(false, perMinute, 0), 100, 60, 120},
+		"an hour":                  {withBudget(true, config.CostRate{Cost: 6000, Per: time.Hour}, 0), 100, 60, 61},
+		"a second":                 {withBudget(true, config.CostRate{Cost: 200, Per: time.Second}, 0), 100, 2, 122},
+	} {
+		s := newStream(t, c.def)
+		s.now = s.now.Add(time.Hour)
+		atOnce := startedWithin(s, time.Millisecond, c.cost)
+		if all := atOnce + startedWithin(s, time.Minute-100*time.Millisecond, c.cost); atOnce != c.atOnce || all != c.inAMinute {
+			t.Errorf("%s: %d jobs started at once and %d in a minute, want %d and %d", name, atOnce, all, c.atOnce, c.inAMinute)
+		}
+	}
+}
+
+// A leader of 1.4.0 lets the budget hold a whole minute, and records no burst.
+func TestABudgetKeepsItsBalanceAfterALeaderOfThePreviousRelease(t *testing.T) {
+	rate := config.CostRate{Cost: 6000, Per: time.Minute}
+	previous, current := budget{CostRate: rate}, budgetOfQueue(&config.Limits{CostRate: rate})
+	const now = journal.Instant(time.Hour)
+	for spent, want := range map[int64]int64{1: 100, 5900: 100, 5950: 50, 6000: 0, 6500: -500} {
+		var a journal.Account
+		previous.spend(&a, now, spent)
+		if got := current.remaining(a, now); got != want {
+			t.Errorf("after spending %d, the balance is %d, want %d", spent, got, want)
 		}
 	}
 }

@@ -91,7 +91,7 @@ func TestCostIsSharedAsCorrected(t *testing.T) {
 
 func TestABudgetIsOverdrawnCorrectedAndKept(t *testing.T) {
 	rate := config.CostRate{Cost: 600, Per: time.Minute}
-	for _, def := range []config.Queue{{Limits: config.Limits{CostRate: rate}}, {Plans: map[string]config.Plan{"default": {CostRate: rate}}}} {
+	for _, def := range []config.Queue{{Limits: config.Limits{CostRate: rate, CostBurst: 600}}, {Plans: map[string]config.Plan{"default": {CostRate: rate}}}} {
 		f := newFleet(t, def, 0, 0)
 		f.publishCosting(20, "p0.a", 400)
 		got := f.expect(2, api.HeldByCostRate)

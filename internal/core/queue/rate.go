@@ -148,13 +148,25 @@ func (c ceiling) countStart(log []journal.Starts, now journal.Instant) journal.S
 // cost.
 type budget struct {
 	config.CostRate
-	burst int64 // the setting cost_burst, or 0
+	burst int64 // the setting cost_burst, or its default for a queue's minute, or 0
 }
 
-func budgetOfQueue(l *config.Limits) budget { return budget{l.CostRate, l.CostBurst} }
-func budgetOfPlan(p *config.Plan) budget    { return budget{p.CostRate, p.CostBurst} }
+// budgetOfQueue returns the budget of a whole queue. Providers set their quotas by the minute, and a budget that held a
+// whole minute would admit twice its amount. So it holds one second's refill, unless cost_burst is set. That default is
+// not part of the definition, whose hash must be the same in every release.
+func budgetOfQueue(l *config.Limits) budget {
+	if l.CostBurst == 0 && l.CostRate.Per == time.Minute {
+		return pacedBudget(l.CostRate)
+	}
+	return budget{l.CostRate, l.CostBurst}
+}
 
-// capacity returns the most that the budget can hold. That is one period's allowance, unless cost_burst is set.
+// pacedBudget returns the budget for a rate per minute that holds one second's refill.
+func pacedBudget(r config.CostRate) budget { return budget{r, max(r.Cost/60, 1)} }
+
+func budgetOfPlan(p *config.Plan) budget { return budget{p.CostRate, p.CostBurst} }
+
+// capacity returns the most that the budget can hold. That is one period's allowance, unless it has a burst.
 func (b budget) capacity() int64 { return cmp.Or(b.burst, b.Cost) }
 
 // spend charges a cost to the account, even if that leaves a debt. It first credits the amount that the budget has
@@ -191,6 +203,10 @@ func (b budget) adapt(a *journal.Account, now journal.Instant) bool {
 		return false
 	}
 	before.spend(a, now, 0)
+	if before.burst == 0 && before.Per == time.Minute && b == pacedBudget(before.CostRate) {
+		// A leader of 1.4.0 has counted against a whole minute. Keep the balance, or the queue would stop for that long.
+		a.Spent = max(a.Spent-(before.capacity()-b.capacity()), 0)
+	}
 	b.spend(a, now, 0)
 	b.capDebt(a)
 	return true
