@@ -7,7 +7,7 @@ defaults: {preset: recommended}
 
 queues:
   - name: documents
-    fair_share: {by: turns}
+    fair_share: {by: turns, spare_slots: false} # jobs give way instead
     steps: {give_way: 300ms} # about one step
     limits:
       # The model allows 14,000 tokens in 5 seconds. README.md derives these three numbers from that quota.

@@ -11,4 +11,4 @@ listen:
 defaults: {preset: recommended}
 
 queues:
-  - default
+  - {name: default, fair_share: {by: turns}}
