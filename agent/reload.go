@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"errors"
 	"fmt"
 	"reflect"
 	"slices"
@@ -22,8 +23,10 @@ func (a *Agent) Reload(cfg *config.Config) error {
 	a.node.Reconfigure(func() { added, err = a.applyLocked(cfg) })
 	a.metrics.Reloaded(err)
 	if err != nil {
+		a.reporter.SetReloadWarning("the last reload was refused, so the agent still has its old settings: " + err.Error())
 		return err
 	}
+	a.reporter.SetReloadWarning("")
 	a.node.AwaitQueues(a.node.Life, mapToStrings(added, queueName)...)
 	a.log.Info("the configuration was reloaded")
 	return nil
@@ -87,9 +90,16 @@ func keepImplicitCapsules(old, cfg *config.Config) (_ *config.Config, kept []str
 	return &next, kept
 }
 
-// RefusedReload records a failed reload in the metrics. Call it instead of [Agent.Reload] if the configuration file is
-// unreadable or invalid.
-func (a *Agent) RefusedReload(err error) { a.metrics.Reloaded(err) }
+// RefusedReload records a failed reload in the metrics and in the status. Call it instead of [Agent.Reload] if the
+// configuration file is unreadable or invalid.
+func (a *Agent) RefusedReload(err error) {
+	a.metrics.Reloaded(err)
+	cause := err.Error()
+	if invalid, ok := errors.AsType[*config.Invalid](err); ok && len(invalid.Problems) > 0 {
+		cause, _, _ = strings.Cut(invalid.Problems[0].String(), "\n")
+	}
+	a.reporter.SetReloadWarning("the last reload was refused, and the next start will fail: correct the configuration, and reload it. The first problem is " + cause)
+}
 
 // changesNeedingRestart compares two configurations, and returns the names of the changed settings that a running agent
 // cannot apply.

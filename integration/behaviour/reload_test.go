@@ -61,3 +61,17 @@ func TestTheRefusalOfALargeJobAsksForARestartAfterTheLimitIsRaised(t *testing.T)
 		harness.StartAgent(t, settings).Publish("q", large)
 	})
 }
+
+func TestTheStatusWarnsAfterARefusedReload(t *testing.T) {
+	harness.Virtually(t, func(t *testing.T) {
+		a := harness.StartAgent(t, harness.Settings{YAML: "queues: [{name: q, ttl: 1h}]\n"})
+		warnings := func() string { return strings.Join(a.Warnings(), "\n") }
+		a.Reload("1h", "soon", "was not reloaded")
+		harness.WantMentions(t, "the warnings", warnings(), "next start will fail", "queues[0].ttl")
+		a.Reload("name: q, ttl: soon", "name: other", "was not reloaded")
+		harness.WantMentions(t, "the warnings", warnings(), "gone: q", "restart the agent")
+		harness.Equal(t, "warnings", len(a.Warnings()), 1)
+		a.Reload("name: other", "name: q", "reloaded")
+		harness.Equal(t, "warnings after a reload", warnings(), "")
+	})
+}
