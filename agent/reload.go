@@ -48,6 +48,7 @@ func (a *Agent) applyLocked(cfg *config.Config) (added []config.Queue, err error
 		return nil, fmt.Errorf("%w: the agent is draining, so queues and capsules cannot be added", ErrReload)
 	}
 	a.node.Client.SetQueues(cfg.Queues)
+	a.node.Client.Streams.ExpectSizes(cfg)
 	if err := a.node.GrowLocked(cfg); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrReload, err)
 	}

@@ -51,6 +51,7 @@ func connectOnce(ctx context.Context, cfg *config.Config, log hclog.Logger, runn
 		return nil, fmt.Errorf("%w: no connection within %v (%s); is the server at %s running, and are the credentials correct?", ErrBroker, time.Since(began).Round(100*time.Millisecond), reason, cfg.NATS.URLs)
 	}
 	client.Streams.ExpectEvents(cfg)
+	client.Streams.ExpectSizes(cfg)
 	return client, nil
 }
 
@@ -103,6 +104,11 @@ func setUp(ctx context.Context, client *broker.Client, cfg *config.Config, log h
 		return fmt.Errorf("%w: %w", ErrBroker, err)
 	}
 	survey.LearnReplicas(ctx, cfg.Queues)
+	if len(survey.Missing(cfg.Queues)) == len(cfg.Queues) { // otherwise the existing queues are still updated
+		if err := survey.CheckRoom(ctx, cfg.Queues); err != nil {
+			return fmt.Errorf("%w: %w", ErrBroker, err)
+		}
+	}
 	bucket := cfg.Coordination
 	bucket.Replicas = client.Streams.MostReplicas(cfg.Queues)
 	if err := client.Streams.EnsureBucket(ctx, bucket); err != nil {

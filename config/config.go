@@ -34,6 +34,8 @@ type Config struct {
 	Queues []Queue `yaml:"queues" items:"1 1000 queues" required:"at least one queue, such as 'queues: [{name: orders}]'"`
 	// A capsule is a list of queues that apps pull from. If no capsule lists a queue, that queue gets a default capsule with the same name.
 	Capsules []Capsule `yaml:"capsules" items:"0 1000 capsules"`
+
+	sized map[sizedStream]int64 // the divisor of storage.size for each stream that gets its size from it
 }
 
 // Agent holds the settings of the agent process itself.

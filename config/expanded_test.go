@@ -19,6 +19,7 @@ func wantSameExpanded(t *testing.T, text string, lookup func(string) (string, bo
 	if err != nil || d.inherits {
 		t.Fatalf("%s\nexpands to\n%s\n%v", text, expanded, err)
 	}
+	want.sized = nil
 	diff(t, got, want)
 }
 

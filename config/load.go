@@ -90,6 +90,7 @@ func (d *decoder) parse(data []byte) (*Config, []Problem, error) {
 		d.warnOfNames(c)
 		d.warnOfOpenResults(c)
 		d.warnOfMerges(c)
+		d.noteSizedStreams(c)
 	}
 	for _, list := range [][]Problem{d.problems, d.warnings} { // sort by position in the file
 		slices.SortStableFunc(list, func(a, b Problem) int { return cmp.Or(a.Line-b.Line, a.Column-b.Column) })

@@ -100,3 +100,35 @@ func (d *decoder) supply(n, origin *yaml.Node) *yaml.Node {
 
 // isSupplied reports whether the setting with this path comes from the preset or from storage.size.
 func (d *decoder) isSupplied(at string) bool { return d.supplied[d.nodes[at]] }
+
+// MinQueueSize is the smallest storage.size, in bytes.
+const MinQueueSize = 64 << 20
+
+// sizedStream names one stream by its queue and by the setting for its own size, such as limits.max_bytes.
+type sizedStream struct{ queue, setting string }
+
+// noteSizedStreams records in c which streams get their sizes from storage.size.
+func (d *decoder) noteSizedStreams(c *Config) {
+	for i, q := range c.Queues {
+		for _, part := range streamParts {
+			if setting := part.section + "." + part.key; d.isSupplied(index("queues", i) + "." + setting) {
+				if c.sized == nil {
+					c.sized = map[sizedStream]int64{}
+				}
+				c.sized[sizedStream{q.Name, setting}] = part.divisor
+			}
+		}
+	}
+}
+
+// UsesSize reports whether any stream gets its size from storage.size.
+func (c *Config) UsesSize() bool { return len(c.sized) > 0 }
+
+// PartOfSize returns the bytes that one stream of a queue would get if storage.size were size. setting is the path of the
+// stream's own size, such as limits.max_bytes. The result is 0 if the stream does not get its size from storage.size.
+func (c *Config) PartOfSize(queue, setting string, size int64) int64 {
+	if divisor := c.sized[sizedStream{queue, setting}]; divisor > 0 {
+		return size / divisor
+	}
+	return 0
+}

@@ -33,9 +33,11 @@ const (
 )
 
 // Each calls setUp for each queue, and passes the result to report. It calls report in the order of the queues, on the
-// caller's goroutine. It runs setUp concurrently only for new queues whose order of creation cannot matter.
+// caller's goroutine. It runs setUp concurrently only for new queues whose order of creation cannot matter. With
+// storage.size, the queues that shrink come first, and new queues that do not fit fail without a call of setUp.
 func (v *Survey) Each(ctx context.Context, queues []config.Queue, setUp func(config.Queue) error, report func(config.Queue, error)) {
-	setUp = v.extendingFirst(ctx, queues, setUp)
+	queues = v.shrinkingFirst(queues)
+	setUp = v.checkingRoom(ctx, queues, v.extendingFirst(ctx, queues, setUp))
 	independent := func(q config.Queue) bool {
 		return !v.s.Fixed && len(q.Sources) == 0 && len(q.Subscribe) == 0 && v.newAndUnsized(v.s.requiredPlans(q)...)
 	}

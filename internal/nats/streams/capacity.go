@@ -13,12 +13,14 @@ import (
 	"github.com/fairlead/fairlead/internal/nats/wire"
 )
 
-// change describes a stream that setup would create or update.
+// change describes a stream that setup would create, update or leave as it is.
 type change struct {
+	plan plan
 	want jetstream.StreamConfig
 	have *jetstream.StreamConfig // nil for a new stream
 	// chosen is true if the configuration leaves the new stream's number of replicas open.
 	chosen bool
+	needed bool // the stream is missing, or differs from its plan
 }
 
 // predictSetupProblems returns the reasons why JetStream would refuse to create or update the planned streams. It
@@ -28,47 +30,79 @@ func (s *Streams) predictSetupProblems(ctx context.Context, plans []plan) (probl
 	if err != nil {
 		return []string{"the limits of the NATS account cannot be read: " + err.Error()}
 	}
-	tiers, replicatedByDefault := map[string][]change{}, false
-	for _, p := range plans {
-		c, needed := s.plannedChange(ctx, p)
-		if !needed {
+	changes := s.plannedChanges(ctx, a, plans)
+	room := s.checkRoom(ctx, a, changes)
+	if len(room) > 0 {
+		if advice := s.adviseSize(ctx, a, changes); advice != "" {
+			return []string{advice} // any other refusal may be due to the sizes
+		}
+	}
+	replicatedByDefault := false
+	for _, c := range changes {
+		if !c.needed {
 			continue
 		}
 		replicatedByDefault = replicatedByDefault || c.chosen && c.want.Replicas > 1
-		left := a.allowanceFor(c.want)
-		if left.Limits.MaxBytesRequired && c.want.MaxBytes <= 0 {
-			c.want.MaxBytes = min(minDefaultBytes, left.perStream) // the smallest default size
+		if why := s.predictRefusal(ctx, c, a.allowanceFor(c.want)); why != "" {
+			problems = append(problems, fmt.Sprintf("stream %s cannot be set up: %s", c.plan.name, why))
 		}
-		if why := s.predictRefusal(ctx, c, left); why != "" {
-			problems = append(problems, fmt.Sprintf("stream %s cannot be set up: %s", p.name, why))
-		}
-		tiers[left.tier] = append(tiers[left.tier], c)
 	}
-	for _, tier := range slices.Sorted(maps.Keys(tiers)) {
-		changes := tiers[tier]
-		problems = append(problems, checkStreamCount(a, changes), s.checkAddedBytes(ctx, a, changes, jetstream.FileStorage), s.checkAddedBytes(ctx, a, changes, jetstream.MemoryStorage))
+	for _, ofTier := range byTier(a, changes) {
+		problems = append(problems, checkStreamCount(a, ofTier))
 	}
-	problems = slices.DeleteFunc(problems, func(p string) bool { return p == "" })
+	problems = slices.DeleteFunc(append(problems, room...), func(p string) bool { return p == "" })
 	if last := len(problems) - 1; last >= 0 && replicatedByDefault {
 		problems[last] += ". " + fewerReplicasAdvice
 	}
 	return problems
 }
 
-// plannedChange returns the change that setup would make to bring a stream to its planned configuration. The second
-// result is true if a change is needed, because the stream is missing or differs from the plan.
-func (s *Streams) plannedChange(ctx context.Context, p plan) (c change, needed bool) {
-	stream, err := wire.Roughly(s.wire.Stream(ctx, p.name))
-	if err != nil { // checkStream reports any other error
-		if !errors.Is(err, jetstream.ErrStreamNotFound) {
-			return change{}, false
+// plannedChanges returns what setup would do to bring each stream to its planned configuration. It leaves out the streams
+// that cannot be read, which checkStream reports.
+func (s *Streams) plannedChanges(ctx context.Context, a account, plans []plan) (changes []change) {
+	for _, p := range plans {
+		c := change{plan: p, needed: true}
+		switch stream, err := wire.Roughly(s.wire.Stream(ctx, p.name)); {
+		case err == nil:
+			c.have = &stream.CachedInfo().Config
+			c.want, c.needed = p.desiredConfig(*c.have)
+		case errors.Is(err, jetstream.ErrStreamNotFound):
+			c.want, c.chosen, _ = s.configToCreate(ctx, p) // after an error, the prediction is for one replica
+		default:
+			continue
 		}
-		c.want, c.chosen, _ = s.configToCreate(ctx, p) // after an error, the prediction is for one replica
-		return c, true
+		if left := a.allowanceFor(c.want); c.needed && left.Limits.MaxBytesRequired && c.want.MaxBytes <= 0 {
+			c.want.MaxBytes = min(minDefaultBytes, left.perStream) // the smallest default size
+		}
+		changes = append(changes, c)
 	}
-	c.have = &stream.CachedInfo().Config
-	c.want, needed = p.desiredConfig(*c.have)
-	return c, needed
+	return changes
+}
+
+// byTier groups the changes by tier, which is the set of limits for one replica count.
+func byTier(a account, changes []change) (groups [][]change) {
+	tiers := map[string][]change{}
+	for _, c := range changes {
+		tier := a.allowanceFor(c.want).tier
+		tiers[tier] = append(tiers[tier], c)
+	}
+	for _, tier := range slices.Sorted(maps.Keys(tiers)) {
+		groups = append(groups, tiers[tier])
+	}
+	return groups
+}
+
+// checkRoom returns a message for each limit on bytes that the changes would exceed.
+func (s *Streams) checkRoom(ctx context.Context, a account, changes []change) (problems []string) {
+	for _, c := range changes {
+		if most := a.allowanceFor(c.want).perStream; c.needed && c.want.MaxBytes > most {
+			problems = append(problems, fmt.Sprintf("stream %s cannot be set up: it needs max_bytes %d, but the account allows only %d for one stream (max stream bytes)", c.plan.name, c.want.MaxBytes, most))
+		}
+	}
+	for _, ofTier := range byTier(a, changes) {
+		problems = append(problems, s.checkAddedBytes(ctx, a, ofTier, jetstream.FileStorage), s.checkAddedBytes(ctx, a, ofTier, jetstream.MemoryStorage))
+	}
+	return slices.DeleteFunc(problems, func(p string) bool { return p == "" })
 }
 
 // predictRefusal returns the reason why JetStream would refuse to create or update one stream, or "" if it finds no
@@ -78,7 +112,7 @@ func (s *Streams) predictRefusal(ctx context.Context, c change, left allowance) 
 	case !left.tierExists:
 		return fmt.Sprintf("the account allows no streams with %d replicas: change storage.replicas", c.want.Replicas)
 	case c.want.MaxBytes > left.perStream:
-		return fmt.Sprintf("it needs max_bytes %d, but the account allows only %d for one stream (max stream bytes)", c.want.MaxBytes, left.perStream)
+		return "" // checkRoom reports it
 	case c.have != nil && c.have.Storage != c.want.Storage:
 		return "the storage.type of an existing queue cannot be changed"
 	}
@@ -151,18 +185,24 @@ func checkStreamCount(a account, changes []change) string {
 func (s *Streams) checkAddedBytes(ctx context.Context, a account, changes []change, storage jetstream.StorageType) string {
 	var added int64
 	var sample *jetstream.StreamConfig
+	creates := false
 	for _, c := range changes {
 		if c.want.Storage != storage {
 			continue
 		}
-		sample = &c.want
+		if c.needed || sample == nil {
+			sample = &c.want
+		}
 		left := a.allowanceFor(c.want)
 		added += max(c.want.MaxBytes, 0) * left.copies
 		if c.have == nil {
-			added = max(added, 1) // even a stream without a size limit needs some free storage
+			creates = true
 		} else if before := a.allowanceFor(*c.have); before.tier == left.tier {
 			added -= max(c.have.MaxBytes, 0) * before.copies
 		}
+	}
+	if creates && added == 0 {
+		added = 1 // even a stream without a size limit needs some free storage
 	}
 	if added <= 0 {
 		return ""

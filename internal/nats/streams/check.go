@@ -77,17 +77,22 @@ func (s *Streams) checkFit(ctx context.Context, queues []config.Queue) []string 
 	if err := s.CheckDomains(ctx, queues); err != nil {
 		return strings.Split(err.Error(), "\n")
 	}
-	plans := []plan{s.bucketPlan(s.Coordination)}
+	if problems := s.predictSetupProblems(ctx, s.allPlans(s.Coordination, queues)); len(problems) > 0 {
+		return problems
+	}
+	return nil
+}
+
+// allPlans returns the plans of the bucket, and of all streams that the queues use.
+func (s *Streams) allPlans(bucket config.Coordination, queues []config.Queue) []plan {
+	plans := []plan{s.bucketPlan(bucket)}
 	for _, q := range queues {
 		plans = append(plans, s.plans(q)...)
 	}
 	if s.usesEvents(queues) {
 		plans = append(plans, s.eventPlan())
 	}
-	if problems := s.predictSetupProblems(ctx, plans); len(problems) > 0 {
-		return problems
-	}
-	return nil
+	return plans
 }
 
 // checkJetStream returns a message if this identity cannot use JetStream, and "" otherwise.

@@ -53,6 +53,7 @@ type Streams struct {
 	diskFailures map[string]string   // the disk failure of the last audit, by queue
 	queues       []config.Queue      // see Expect
 	eventBounds  *config.Events      // see ExpectEvents
+	sized        *config.Config      // see ExpectSizes
 }
 
 // New returns a Streams that sends its requests through w, and names streams and subjects with n.
