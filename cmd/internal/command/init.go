@@ -5,10 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"regexp"
 
 	"github.com/spf13/cobra"
+
+	"github.com/fairlead/fairlead/internal/base/durable"
 )
 
 // starterConfig is the file that init writes.
@@ -68,19 +69,12 @@ every write. The Debian and RPM packages install this file. See docs/one-host.md
 	return command
 }
 
-// createFile creates a file that contains text. It fails if the file exists, and removes the file again if the write
-// fails.
+// createFile creates a file that contains text, and syncs it and its folder. It fails if the file exists, and removes the
+// file again if the write fails.
 func createFile(path, text string) error {
-	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
+	err := durable.Create(path, []byte(text), 0o644)
 	if errors.Is(err, fs.ErrExist) {
 		return fmt.Errorf("%s already exists, and was not changed: name another file with --config", path)
-	}
-	if err != nil {
-		return err
-	}
-	_, err = file.WriteString(text)
-	if err = errors.Join(err, file.Close()); err != nil {
-		_ = os.Remove(path)
 	}
 	return err
 }
