@@ -150,7 +150,7 @@ func (q *Queue) correctCharge(j *jobs.Job, r *journal.Running, how *Settlement, 
 	t, b, started := shareOfJob(j).tenant, billFor(r, how), j.Since
 	if r.Past.Payment == journal.PaidDeclared {
 		started = q.accounts.chargedAt[j.Seq]
-	} else if b.payment == journal.PaidDeclared && q.def.Limits.CostBurst+t.plan.CostBurst > 0 {
+	} else if b.payment == journal.PaidDeclared && budgetOfQueue(&q.def.Limits).burst+t.plan.CostBurst > 0 {
 		q.accounts.chargedAt[j.Seq] = started
 	}
 	if b.actual == b.charged {
