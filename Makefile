@@ -103,7 +103,7 @@ deploy: ## check what is in deploy/ with the parsers of those who read it
 cluster: ## the chart against a real API server, and the alerts in a real Prometheus
 	./deploy/check/cluster/run
 
-host: ## the package in an emulated Debian: its page, a power cut, a full disk, and upgrades from 0.8.0, 0.9.0, 1.0.0, 1.1.0, 1.2.0 and 1.3.0
+host: ## the package in an emulated Debian: its page, a power cut, a full disk, and upgrades from 0.8.0, 0.9.0, 1.0.0, 1.1.0, 1.2.0, 1.3.0 and 1.4.0
 	cd deploy/check && FAIRLEAD_HOST='$(CURDIR)/bin/host' $(GO_TEST) -count=1 -timeout 90m -v -run '^TestOnAnEmulatedHost$$' ./release
 
 release: ## everything that a release consists of, into dist/; CLIENT=go|python|node|ruby builds only its packages, for this machine; PLATFORM=linux/amd64|all

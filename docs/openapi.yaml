@@ -1022,7 +1022,7 @@ paths:
       operationId: purgeDead
       tags: [dead letters]
       x-fairlead-sockets: [admin]
-      summary: "Delete all dead letters, or those that the filters select"
+      summary: "Delete all dead letters, or those that the filters select, including failed jobs that wait for room"
       parameters:
         - {$ref: "#/components/parameters/OfId"}
         - {$ref: "#/components/parameters/OfKey"}
@@ -1788,7 +1788,7 @@ components:
         peers: {type: array, items: {$ref: "#/components/schemas/Peer"}}
         warnings: {type: array, items: {type: string}}
         problems: {type: array, items: {$ref: "#/components/schemas/Problem"}, description: why queues cannot serve}
-        store_lost_at: {type: string, format: date-time, description: "when the agent noticed that NATS has lost its store; absent again a day later"}
+        store_lost_at: {type: string, format: date-time, description: "when the agent noticed that NATS has lost its store; absent again once that store is back, a backup is restored, or the loss is accepted"}
         durability: {type: array, items: {$ref: "#/components/schemas/Durability"}, description: "what a power cut can lose; without the queues whose streams the agent has not seen"}
         subscriptions: {type: array, items: {$ref: "#/components/schemas/Subscription"}, description: "one for each queue that subscribes to events"}
         outbox: {$ref: "#/components/schemas/OutboxStatus"}
@@ -1814,7 +1814,7 @@ components:
         queues: {type: array, items: {type: string}}
         storage: {enum: [file, memory]}
         replicas: {type: integer, format: int64}
-        at_risk: {enum: [nothing, recent_writes, everything, unknown], description: "in a power cut at all their servers; unknown: the syncs of a cluster or an external server could not be measured"}
+        at_risk: {enum: [nothing, recent_writes, everything, unknown], description: "in a power cut at all their servers; unknown: the syncs of a cluster or an external server are not proved"}
         sync_interval_seconds: {type: number, description: "the age of the oldest write at risk, if an embedded server syncs at intervals"}
         says: {type: string, description: all of it in a sentence}
     BrokerStatus:
@@ -2041,7 +2041,7 @@ components:
           description: "of the definition, under their names in the file"
           additionalProperties: true
           properties:
-            cost_burst: {type: integer, format: int64, description: "the most that the budget of cost_rate can hold; 0 means the amount of cost_rate"}
+            cost_burst: {type: integer, format: int64, description: "the most that the budget of cost_rate can hold; 0 means the amount of cost_rate, or a sixtieth of an amount per minute"}
         held_back: {type: array, items: {$ref: "#/components/schemas/HeldBack"}, description: what waits because of a limit}
         controls: {$ref: "#/components/schemas/QueueControls"}
         leader: {type: string, description: "the agent that decides for the queue, and knows these numbers"}

@@ -25,6 +25,7 @@ func TestOnAnEmulatedHost(t *testing.T) {
 	mustRun(t, "", "cp", releasedPackage(t, cache, release110, "1.1.0"), files+"/1.1.0.deb")
 	mustRun(t, "", "cp", releasedPackage(t, cache, release120, "1.2.0"), files+"/1.2.0.deb")
 	mustRun(t, "", "cp", releasedPackage(t, cache, release130, "1.3.0"), files+"/1.3.0.deb")
+	mustRun(t, "", "cp", releasedPackage(t, cache, release140, "1.4.0"), files+"/1.4.0.deb")
 	m := startMachine(t, cache)
 	mustRun(t, files, "tar", "-cf", m.dir+"/files.tar", ".")
 	m.do("unpack", m.dir+"/files.tar")
@@ -35,6 +36,7 @@ func TestOnAnEmulatedHost(t *testing.T) {
 	m.do("run", "sh -eux upgrade_embedded.sh 1.1.0.deb")
 	m.do("run", "sh -eux upgrade_embedded.sh 1.2.0.deb")
 	m.do("run", "sh -eux upgrade_embedded.sh 1.3.0.deb")
+	m.do("run", "sh -eux upgrade_embedded.sh 1.4.0.deb")
 	m.do("run", "sh -eux page.sh")
 	m.do("run", "sh -eux faults.sh before_power_cut")
 	m.cutPower()
@@ -50,6 +52,7 @@ const (
 	release110 = "af1dab0f"
 	release120 = "ebf332f7"
 	release130 = "402e2d92"
+	release140 = "157bbb66"
 )
 
 // releasedPackage returns the Debian package that an earlier release builds. It keeps that release in the folder cache.

@@ -24,7 +24,8 @@ module Fairlead
         return error unless error.code == "unknown_queue"
 
         cure = "#{subject}: declare it under queues in the agent's configuration, or map it to a declared one with Fairlead's setting queue_names. " \
-               "If that file has &defaults, as fairlead init writes it, a queue is {name: NAME, <<: *defaults}"
+               "A queue is just its name in a file with defaults: {preset: recommended}. " \
+               "In any other file, write {name: NAME, preset: recommended}"
         Error.new(error.code, "#{error.detail.delete_suffix(".")}. #{cure}", status: error.status)
       end
 
