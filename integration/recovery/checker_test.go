@@ -29,13 +29,13 @@ import (
 func TestChecker(t *testing.T) {
 	harness.Slow(t)
 	harness.Parallel(t)
-	binary := harness.Fairlead
+	binary, draw := harness.Fairlead, checker.Draw
 	if release := os.Getenv("FAIRLEAD_RELEASE"); release != "" {
-		binary = harness.ReleasedAgent(t, release)
+		binary, draw = harness.ReleasedAgent(t, release), checker.DrawForRelease
 	}
 	forSeeds(t, 2, func(t *testing.T, seed int) {
 		harness.Parallel(t)
-		checkPlan(t, checker.Draw(seed), binary)
+		checkPlan(t, draw(seed), binary)
 	})
 }
 

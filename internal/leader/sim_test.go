@@ -169,6 +169,10 @@ var weathers = []struct {
 	{"locked, unruly", func(w *faultProfile) { unruly(w); w.locked = true }},
 	{"locked, operators", func(w *faultProfile) { w.locked, w.operators, w.plans, w.messages = true, true, true, 2 }},
 	{"locked, ring", func(w *faultProfile) { w.locked, w.ring, w.slow, w.messages = true, 8, 0.3, 3 }},
+	{"shared ring", func(w *faultProfile) {
+		w.ring, w.slow, w.nack, w.messages = 8, 0.3, 0.3, 3
+		w.alsoDefine(func(def *config.Queue) { def.FairShare.Storage, def.Limits.MaxMessages = true, 8 })
+	}},
 	{"locked, unreadable", func(w *faultProfile) { w.locked, w.unreadable, w.nack = true, 0.5, 0.4 }},
 	{"locked, power", func(w *faultProfile) { w.locked, w.power = true, true }},
 	{"sourced", sourced},

@@ -41,6 +41,8 @@ type definition struct {
 	// punctual is true if neither a limit nor the script can hold back a job that is due. It informs the rules, and is
 	// not a queue setting.
 	punctual bool
+	// forRelease is true if agents of 1.4.0 serve the queue. It also only informs the rules.
+	forRelease bool
 }
 
 // pressure holds the settings that slow a queue down, or let its stores fill up. A script's jobs are too small to fill a
@@ -111,9 +113,9 @@ func drawDefinition(t *rapid.T, name string) definition {
 	return d
 }
 
-// fitsWithoutEviction returns how many jobs a ring certainly holds. A tenant's share is at least half of it.
+// fitsWithoutEviction returns how many jobs a ring certainly holds. Where tenants share its count, each gets at least half.
 func (d definition) fitsWithoutEviction() int {
-	if d.sharesStorage {
+	if d.sharesStorage && (d.subscribes || d.forRelease) {
 		return d.maxMessages / 2
 	}
 	return d.maxMessages

@@ -55,6 +55,15 @@ type stepAction struct {
 	run   action
 }
 
+// DrawForRelease is like [Draw], for agents of 1.4.0. Their rings give one tenant only half of max_messages.
+func DrawForRelease(seed int) Plan {
+	p := Draw(seed)
+	for i := range p.scripts {
+		p.scripts[i].queue.forRelease = true
+	}
+	return p
+}
+
 // Draw generates the plan for the given seed.
 func Draw(seed int) Plan {
 	return rapid.Custom(func(t *rapid.T) Plan {
