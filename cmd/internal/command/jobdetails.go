@@ -93,7 +93,10 @@ func printJob(w io.Writer, j *api.Job) {
 	}
 	line("handle", j.Delayed)
 	line("enqueued", formatTime(j.EnqueuedAt))
-	for _, attempt := range j.Attempts {
+	for i, attempt := range j.Attempts {
+		if i > 0 && attempt.Attempt > j.Attempts[i-1].Attempt+1 {
+			line("not kept", countOf(attempt.Attempt-j.Attempts[i-1].Attempt-1, "attempt"))
+		}
 		line("attempt "+strconv.Itoa(attempt.Attempt), describeAttempt(attempt))
 		line("  error", attempt.Error)
 	}

@@ -79,6 +79,26 @@ func TestASearchFindsWhatAWorkerWouldSee(t *testing.T) {
 		if got := NewText(c.text).In([]byte(c.payload)); got != c.want {
 			t.Errorf("%s: got %d, want %d", c.name, got, c.want)
 		}
+		if match := NewText(c.text).Around([]byte(c.payload)); (match != nil) != (c.want == Present) {
+			t.Errorf("%s: the match is %+v", c.name, match)
+		}
+	}
+}
+
+func TestTheTextAroundAMatch(t *testing.T) {
+	long := strings.Repeat("é", matchContext)
+	for _, c := range []struct{ payload, text, want string }{
+		{`{"order":147110}`, "4711", `{"order":1[4711]0}`},
+		{`147110, 4711`, "4711", `147110, [4711]`},
+		{`{"to":"J\u00f6rg M\u00fcller"}`, "MÜLLER", `{"to":"Jörg [Müller]"}`},
+		{"\u0130\u212a Mu\u0308ller, Straße 1", "strasse", "İK Müller, [Straße] 1"},
+		{"\xff4711\xfe", "4711", "\ufffd[4711]\ufffd"},
+		{"a" + long + "x" + long + "b", "x", "…" + long + "[x]" + long + "…"},
+	} {
+		m := NewText(c.text).Around([]byte(c.payload))
+		if got := m.Before + "[" + m.Text + "]" + m.After; got != c.want {
+			t.Errorf("%q in %q: got %q, want %q", c.text, c.payload, got, c.want)
+		}
 	}
 }
 

@@ -73,20 +73,23 @@ func NewText(text string) Text {
 
 // In searches a payload as a worker would get it. It ignores case and Unicode's normal forms, and sees through gzip and
 // JSON's escapes. Of a framework's task, it searches only the arguments. It can wait for another search.
-func (t Text) In(data []byte) Outcome {
+func (t Text) In(data []byte) Outcome { return t.search(data, func([]byte) {}) }
+
+// search is like [Text.In], and calls found with the decoded part of the payload that has the text.
+func (t Text) search(data []byte, found func(part []byte)) Outcome {
 	if len(data) <= smallPayload {
-		if outcome, tooLarge := t.within(data, smallPayload); !tooLarge {
+		if outcome, tooLarge := t.within(data, smallPayload, found); !tooLarge {
 			return outcome
 		}
 	}
 	largeSearch.Lock()
 	defer largeSearch.Unlock()
-	outcome, _ := t.within(data, MaxExpanded)
+	outcome, _ := t.within(data, MaxExpanded, found)
 	return outcome
 }
 
-// within is like [Text.In], but expands nothing beyond limit bytes. tooLarge is true if that has left the search undecided.
-func (t Text) within(data []byte, limit int64) (_ Outcome, tooLarge bool) {
+// within is like search, but expands nothing beyond limit bytes. tooLarge is true if that has left the search undecided.
+func (t Text) within(data []byte, limit int64, found func(part []byte)) (_ Outcome, tooLarge bool) {
 	for i := 0; i < 2 && payload.IsCompressed(data); i++ { // the app may have compressed it before the agent did
 		var err error
 		if data, err = payload.Expand(data, limit); err != nil {
@@ -94,18 +97,22 @@ func (t Text) within(data []byte, limit int64) (_ Outcome, tooLarge bool) {
 		}
 	}
 	parts, complete, err := taskpayload.Arguments(data, limit)
-	switch {
-	case slices.ContainsFunc(parts, t.isIn):
-		return Present, false
-	case !complete || err != nil:
+	for _, part := range parts {
+		if decoded, ok := t.decodeUntilFound(part); ok {
+			found(decoded)
+			return Present, false
+		}
+	}
+	if !complete || err != nil {
 		return Unsearched, err != nil
 	}
 	return Absent, false
 }
 
-func (t Text) isIn(data []byte) bool {
+// decodeUntilFound reports whether data has the text, and returns data with as many levels of escapes undone as that took.
+func (t Text) decodeUntilFound(data []byte) (decoded []byte, found bool) {
 	if !looksLikeJSON(data) {
-		return containsFolded(data, t.typed, nil)
+		return data, containsFolded(data, t.typed, nil)
 	}
 	// The escapes themselves are never searched, or the number 2013 would be found in every \u2013.
 	var buffer []byte
@@ -115,13 +122,13 @@ func (t Text) isIn(data []byte) bool {
 			buffer = data
 		}
 		if containsFolded(data, t.typed, t.unescaped) {
-			return true
+			return data, true
 		}
 		if !bytes.Contains(data, []byte(`\u`)) && !bytes.Contains(data, []byte(`\"`)) && !bytes.Contains(data, []byte(`\/`)) {
 			break
 		}
 	}
-	return false
+	return nil, false
 }
 
 // containsFolded reports whether the folded data has one of two folded texts. The second may be nil.
@@ -165,7 +172,7 @@ func appendFolded(folded, text []byte) []byte {
 			continue
 		}
 		r, size := utf8.DecodeRune(text[i:])
-		switch r = unicode.ToLower(unicode.ToUpper(r)); {
+		switch r = foldCase(r); {
 		case size == 1:
 			folded = append(folded, text[i])
 		case r == 'ß':
@@ -177,6 +184,8 @@ func appendFolded(folded, text []byte) []byte {
 	}
 	return folded
 }
+
+func foldCase(r rune) rune { return unicode.ToLower(unicode.ToUpper(r)) }
 
 // appendUnescaped appends text to plain with JSON's escapes replaced. Unlike a decoder, it keeps the punctuation, so a
 // search for "order":17 works. No escape is shorter than its character, so plain may be text[:0].

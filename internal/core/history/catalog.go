@@ -174,13 +174,15 @@ func (c *Catalog) LatestAt(pos uint64) (End, bool) {
 	return End{}, false
 }
 
-// Steps returns the positions of the latest history entries that record the attempts of the job with the given
-// sequence, newest first.
-func (c *Catalog) Steps(seq uint64) (list []uint64) {
+// Steps returns the positions of the latest and the earliest history entries that record the attempts of the job with
+// the given sequence, newest first. The earliest are more than two, because each snooze of the first attempt adds one.
+func (c *Catalog) Steps(seq uint64) []uint64 {
+	var list []uint64
 	for r := range c.steps.ByGroup(jobindex.Group(seq), math.MaxUint64) {
-		if list = append(list, r.Pos); len(list) == stepsPerJob {
-			break
+		if len(list) == 2*stepsPerJob {
+			list = slices.Delete(list, stepsPerJob, stepsPerJob+1)
 		}
+		list = append(list, r.Pos)
 	}
 	return list
 }

@@ -35,10 +35,10 @@ func Merge(job, older *api.Job) {
 }
 
 // MergeAttempt adds an attempt to a job's list of attempts. If the list already has that attempt, MergeAttempt fills in
-// its missing fields. It ignores an attempt that is too old for the API to show. It also ignores one that does not
+// its missing fields. It ignores an attempt that the API does not show. It also ignores one that does not
 // count as an attempt of the job, such as a delivery that never reached a worker.
 func MergeAttempt(job *api.Job, a api.JobAttempt) {
-	if a.Attempt > job.Attempt || a.Attempt <= max(job.Attempt-api.MaxJobAttempts, 0) {
+	if !job.KeepsAttempt(a.Attempt) {
 		return
 	}
 	i, found := slices.BinarySearchFunc(job.Attempts, a.Attempt, func(have api.JobAttempt, n int) int { return have.Attempt - n })

@@ -168,7 +168,7 @@ func (t *Tracker) unfinishedJob(seq uint64, state jobs.State, line string, out *
 		job.State, job.Attempt = api.JobRunning, out.Attempt
 		agent := cmp.Or(r.agent, t.attempts.agents[out.Token().Boot].name)
 		job.Attempts = append(job.Attempts, api.JobAttempt{Attempt: out.Attempt, StartedAt: r.started.UTC(), Agent: agent})
-		job.Attempts = job.Attempts[max(len(job.Attempts)-api.MaxJobAttempts, 0):]
+		job.Attempts = slices.DeleteFunc(job.Attempts, func(a api.JobAttempt) bool { return !job.KeepsAttempt(a.Attempt) })
 	case back.Line != "":
 		job.State, job.Attempt, job.Reason = shownState(state, back), back.Attempt, back.Final
 		history.MergeAttempt(&job, api.JobAttempt{Attempt: back.Attempt, Error: back.Why})

@@ -249,7 +249,15 @@ func (c scanner) lookUp(r ref, input *history.Input) (*Found, error) {
 			return nil, err
 		}
 	}
-	return c.judge(f, input), nil
+	return c.withMatch(c.judge(f, input), input), nil
+}
+
+// withMatch adds the text around the match to a job that a search has found. It returns f, which may be nil.
+func (c scanner) withMatch(f *Found, input *history.Input) *Found {
+	if f != nil && !f.unsearched && c.Scan.Contains != "" && !c.Scan.Inputs {
+		f.Job.Match = c.text.Around(input.Data)
+	}
+	return f
 }
 
 // judge applies the filters that need the job's input, and adds to f what the scan asks for. It returns nil if the job
