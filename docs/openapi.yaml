@@ -2288,7 +2288,8 @@ components:
         waiting_for: {type: array, description: "the job's waits for signals that have no outcome yet", items: {$ref: "#/components/schemas/AwaitedSignal"}}
         steps: {type: array, maxItems: 1000, description: "unfinished or dead, in a lookup by sequence or id: the stored steps, oldest first. They have values only with payload=true", items: {$ref: "#/components/schemas/Step"}}
         held_back: {$ref: "#/components/schemas/HeldBack"}
-        attempts: {type: array, maxItems: 10, description: "the latest, oldest first", items: {$ref: "#/components/schemas/JobAttempt"}}
+        attempts: {type: array, maxItems: 12, description: "the first and the latest eleven, oldest first", items: {$ref: "#/components/schemas/JobAttempt"}}
+        match: {$ref: "#/components/schemas/Match"}
         progress: {description: "running: the JSON value of the latest extend"}
         paused: {$ref: "#/components/schemas/PauseReason"}
         paused_until: {type: string, format: date-time, description: when its sleep ends}
@@ -2320,6 +2321,14 @@ components:
         job: {$ref: "#/components/schemas/Job"}
         error: {$ref: "#/components/schemas/Error"}
         status: {type: integer, format: int64, description: the HTTP status that goes with the error}
+    Match:
+      type: object
+      description: where a search has found its text in the payload, with JSON's escapes undone
+      required: [before, text, after]
+      properties:
+        before: {type: string, description: "up to 40 characters, after … if the payload has more"}
+        text: {type: string, description: as the payload spells it}
+        after: {type: string, description: "up to 40 characters, and … if the payload has more"}
     JobAttempt:
       type: object
       required: [attempt]
