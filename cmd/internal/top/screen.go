@@ -3,6 +3,7 @@ package top
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -192,7 +193,7 @@ func totals(o *api.Overview) string {
 }
 
 // findings returns messages about what needs attention in o. They cover the overview's own problem, failing capsules,
-// limits that hold back jobs, the kind or the tenants that disturb others, and the agent's warnings.
+// limits that hold back jobs, the kind and the tenants that disturb others, and the agent's warnings.
 func findings(o *api.Overview) (list []string) {
 	if o.Problem != "" {
 		list = append(list, plain.Text(o.Problem))
@@ -208,7 +209,7 @@ func findings(o *api.Overview) (list []string) {
 		if len(q.HeldBack) > 0 {
 			list = append(list, plain.Text(q.Name+": "+q.HeldBack[0].Says))
 		}
-		if q.Noisy.Tenants == 0 || q.Culprit != nil && !q.Culprit.OneTenant {
+		if q.Noisy.Tenants == 0 {
 			continue
 		}
 		share := fmt.Sprintf("%.0f%% of the deliveries", 100*q.Noisy.Share)
@@ -232,10 +233,12 @@ func nameNoisy(q *api.QueueOverview) string {
 	const mostNamed = 3
 	var names []string
 	for _, t := range q.Tenants {
-		if t.Noisy && len(names) < mostNamed {
+		if t.Noisy {
 			names = append(names, plain.Key(t.Key))
 		}
 	}
+	slices.Sort(names) // the order of their backlogs changes all the time
+	names = names[:min(len(names), mostNamed)]
 	switch others := q.Noisy.Tenants - len(names); {
 	case len(names) == 0:
 		return fmt.Sprintf("%d tenants are noisy", others)

@@ -78,16 +78,16 @@ func TestScreens(t *testing.T) {
 	golden.Check(t, "print.txt", b.String())
 }
 
-func TestTheHeadlineNamesFailingCapsulesAndAKindInsteadOfTenants(t *testing.T) {
+func TestTheHeadlineNamesFailingCapsulesAKindAndTenants(t *testing.T) {
 	o := example()
 	o.Status.Capsules[0].Failing, o.Status.Peers[0].Failing = true, true
 	q := &o.Queues[0]
 	q.Culprit = &api.Culprit{Kind: "mail", Says: "the kind mail is slow"}
 	q.HeldBack = []api.HeldBack{{Kind: "pdf", Because: "paused", Waiting: 1}}
 	headline := strings.Join(findings(o), "\n")
-	for _, want := range []string{"primary of agent orders-7f9c is failing", "primary of agent orders-b2d1 is failing", "orders: the kind mail is slow"} {
-		if !strings.Contains(headline, want) || strings.Contains(headline, "noisy") {
-			t.Errorf("want %q and no tenant in:\n%s", want, headline)
+	for _, want := range []string{"primary of agent orders-7f9c is failing", "primary of agent orders-b2d1 is failing", "orders: the kind mail is slow", "noisy"} {
+		if !strings.Contains(headline, want) {
+			t.Errorf("want %q in:\n%s", want, headline)
 		}
 	}
 	if atLimit(q, nil) {

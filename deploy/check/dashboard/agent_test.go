@@ -70,6 +70,12 @@ func newAgent(t *testing.T) *agent {
 	return a
 }
 
+// defaultAgent starts an agent with the dashboard's default settings, so a browser has to sign in.
+func defaultAgent(t *testing.T) *agent {
+	t.Helper()
+	return startAgentWith(t, "orders-7f9c", fmt.Sprintf("{embedded: {sync_interval: 2m, store_dir: %q}}", t.TempDir()), "dashboard: {}\n"+queues)
+}
+
 // startAgent starts an agent with this nats section.
 func startAgent(t *testing.T, id, nats string) *agent {
 	t.Helper()

@@ -31,6 +31,7 @@ func TestTheHeadlineNamesThreeNoisyTenants(t *testing.T) {
 	b.rewrite("/overview", `const queue = body.queues.find((q) => q.name === 'orders');
 		queue.noisy.tenants = window.noisy ?? 0;
 		queue.tenants.forEach((tenant, i) => { tenant.noisy = i < window.noisy; })`)
+	b.hurry()
 	for n, want := range []string{"anna is noisy", "anna and bert are noisy", "anna, bert and carl are noisy", "anna, bert, carl and 1 more tenant are noisy"} {
 		b.text(fmt.Sprintf(`window.noisy = %d; ''`, n+1))
 		b.reads(".verdict", want)

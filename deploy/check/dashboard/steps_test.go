@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -153,10 +154,21 @@ func TestARetrySkipsLettersWithoutTheirStepsAndOffersARestart(t *testing.T) {
 	b := open(t, a, "light")
 	b.visit(a.link())
 	b.show(a, "/queues/reports/dead")
+	b.until("the oldest letter", `((link) => link && (link.click(), true))(document.querySelector('#letters td.name a'))`)
+	b.click("main button", "Retry")
+	b.reads("#act .bad", "steps were deleted")
+	b.legibleAtBothWidths("restart")
+	b.press("Restart from the beginning")
+	b.reads("main .verdict", "First in its tenant's line")
+
+	b.show(a, "/queues/reports/dead")
 	b.click("#groups button", "Retry…")
-	b.press(fmt.Sprintf("Retry %d dead letters", jobs))
+	b.press(fmt.Sprintf("Retry %d dead letters", jobs-1))
 	b.reads("dialog", "Skipped, because their steps were deleted")
 	b.press(b.text(`[...document.querySelectorAll('dialog button')].find((n) => n.textContent.startsWith('Restart')).textContent`))
 	b.until("that all jobs are back", fmt.Sprintf(`fetch('/jobs?queue=reports&state=waiting').then((r) => r.json()).then((page) => page.jobs.length === %d)`, jobs))
+	b.mu.Lock()
+	b.problems = slices.DeleteFunc(b.problems, func(p string) bool { return strings.Contains(p, "409 (Conflict)") }) // the refused retry
+	b.mu.Unlock()
 	b.clean(a)
 }

@@ -16,12 +16,16 @@ func TestAStrangerReadsOnlyHowToSignIn(t *testing.T) {
 		"a wrong secret":     {"X-User", "olga", proxySecretHeader, proxyKey[1:]},
 		"an expired session": {"Cookie", "fairlead-=" + p.handler.sessions.issue(-time.Second)},
 	} {
+		advice := howToSignIn
+		if name == "an expired session" {
+			advice = signedOut
+		}
 		for _, path := range []string{
 			"/overview", "/history", "/workers", "/tenant?queue=orders&key=acme", "/profile?queue=orders&key=acme", "/jobs?queue=orders&seq=17", "/v1/queues/orders/dead",
-			"/schedules?queue=orders",
+			"/schedules?queue=orders", "/suggestions?queue=orders&text=a",
 		} {
 			for _, root := range []string{publicRoot, "http://localhost"} {
-				if w := p.call("GET", root+path, headers...); w.Code != http.StatusForbidden || w.Body.String() != howToSignIn+"\n" {
+				if w := p.call("GET", root+path, headers...); w.Code != http.StatusForbidden || w.Body.String() != advice+"\n" {
 					t.Errorf("%s with %s: %d %s", root+path, name, w.Code, w.Body)
 				}
 			}

@@ -6,6 +6,7 @@
 //	/tenant           the figures of one tenant
 //	/profile          the details of one tenant
 //	/schedules        the schedules of a queue or a tenant, the paused ones first
+//	/suggestions      the tenants whose keys contain a text
 //	/jobs             one job, or a page of jobs
 //	/kept             whether the history keeps a done job's payload, for an operator
 //	/enter/SECRET     the sign-in link that fairlead dashboard prints
@@ -35,7 +36,7 @@
 //
 //   - Without dashboard.anonymous, a request that has neither a session nor the proxy's secret gets none of the agent's data.
 //   - Only an operator can change anything, or read or search a job's payload, headers, output or progress.
-//   - The text of the search box is in no address and no log.
+//   - The text of the search box is in no address and no log, and neither is the text around a match.
 //   - Only operators and viewers can read a job's errors.
 //   - The page loads nothing from other origins, and runs only its own code. Its Content-Security-Policy enforces this.
 //   - Tenant keys, reasons and all other content from jobs and configuration files reach the page as text, never as

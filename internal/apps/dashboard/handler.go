@@ -68,10 +68,10 @@ func (h *handler) route(w http.ResponseWriter, r *http.Request) {
 	case !h.allowsHost(r.Host):
 		http.Error(w, "open the dashboard at the address in listen.dashboard_http or dashboard.url, or at localhost through a port-forward", http.StatusMisdirectedRequest)
 	case (isAction || serveData != nil) && !h.admits(r):
-		askToSignIn(w)
+		askToSignIn(w, r)
 	case isAction:
 		h.forwardAction(w, r)
-	case r.Method == http.MethodPost && (r.URL.Path == "/jobs" || r.URL.Path == "/schedules"): // a search
+	case r.Method == http.MethodPost && (r.URL.Path == "/jobs" || r.URL.Path == "/schedules" || r.URL.Path == "/suggestions"): // a search
 		serveData(w, r)
 	case r.Method != http.MethodGet && r.Method != http.MethodHead:
 		header.Set("Allow", "GET, HEAD")
@@ -100,6 +100,8 @@ func (h *handler) dataRoute(urlPath string) http.HandlerFunc {
 		return h.limited(h.findProfile)
 	case "/schedules":
 		return h.limited(h.findSchedules)
+	case "/suggestions":
+		return h.limited(h.suggestTenants)
 	case "/kept":
 		return h.limited(h.findKeptPayload)
 	case "/jobs":
@@ -110,21 +112,21 @@ func (h *handler) dataRoute(urlPath string) http.HandlerFunc {
 
 // serveOverview responds with the overview, and tells the page who its visitor is.
 func (h *handler) serveOverview(w http.ResponseWriter, r *http.Request) {
-	o, err := h.Overviews.Overview(r.Context())
+	shared, err := h.Overviews.Snapshot(r.Context())
 	if err != nil {
 		http.Error(w, "the agent's status is unavailable: "+err.Error(), http.StatusServiceUnavailable)
 		return
 	}
-	who := h.identify(r)
+	o, who := *shared, h.identify(r)
 	if who.signedIn() {
 		w.Header().Set(userHeader, url.PathEscape(strings.ToValidUTF8(who.name, "?")))
 	}
 	if who.operator {
 		w.Header().Set(mayActHeader, "yes")
 	} else {
-		o = withoutAppData(o, who)
-		if _, err := r.Cookie(cookieName(r)); err == nil {
-			w.Header().Set(signedOutHeader, "yes")
+		o.Overview = withoutAppData(o.Overview, who)
+		if hadSession(r) {
+			w.Header().Set(signedOutHeader, signedOut)
 		}
 	}
 	writeJSON(w, o)
@@ -140,7 +142,7 @@ func (h *handler) serveFile(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", contentTypes[".html"])
 		page := strings.ReplaceAll(indexPage, `="/`, `="`+h.publicURL().Path+"/")
 		if !h.admits(r) {
-			page = strings.Replace(page, placeholder, howToSignIn, 1)
+			page = strings.Replace(page, placeholder, signInAdvice(r), 1)
 		}
 		_, _ = io.WriteString(w, page)
 		return

@@ -11,6 +11,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/config"
+	"github.com/fairlead/fairlead/internal/apps/overview"
 	"github.com/fairlead/fairlead/internal/testkit/expect"
 )
 
@@ -75,7 +76,9 @@ type failingOverviews struct {
 	shared *api.Overview
 }
 
-func (f failingOverviews) Overview(context.Context) (*api.Overview, error) { return f.shared, nil }
+func (f failingOverviews) Snapshot(context.Context) (*overview.Snapshot, error) {
+	return &overview.Snapshot{Overview: f.shared}, nil
+}
 
 func TestOnlyOperatorsSeeTheErrorsOfDeadLetters(t *testing.T) {
 	letter := api.DeadLetter{ID: "order-17", LastError: "secret", Content: api.Content{Headers: map[string]string{"user": "secret"}}}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/config"
+	"github.com/fairlead/fairlead/internal/apps/overview"
 	"github.com/fairlead/fairlead/internal/base/tcp"
 )
 
@@ -29,8 +30,10 @@ var bounds = tcp.Bounds{
 
 // Overviews provides the snapshots of the agent that the dashboard shows. It is safe for concurrent use.
 type Overviews interface {
-	// Overview returns a current snapshot of the agent and its queues.
-	Overview(ctx context.Context) (*api.Overview, error)
+	// Snapshot returns a current snapshot of the agent and its queues.
+	Snapshot(ctx context.Context) (*overview.Snapshot, error)
+	// Keys returns the keys of a queue's tenants that have figures or are paused. The caller may change the slice.
+	Keys(ctx context.Context, queue string) ([]string, error)
 	// History returns each queue's activity during the last hour, by queue name.
 	History() map[string][]api.Moment
 	// Tenant returns a tenant's statistics, or nil if there are none.

@@ -15,14 +15,15 @@ import (
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/config"
+	"github.com/fairlead/fairlead/internal/apps/overview"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 type fakeOverviews struct{ Overviews }
 
-func (fakeOverviews) Overview(context.Context) (*api.Overview, error) {
-	return &api.Overview{Problem: "<b>", Queues: []api.QueueOverview{}}, nil
+func (fakeOverviews) Snapshot(context.Context) (*overview.Snapshot, error) {
+	return &overview.Snapshot{Overview: &api.Overview{Problem: "<b>", Queues: []api.QueueOverview{}}}, nil
 }
 
 func (fakeOverviews) History() map[string][]api.Moment {

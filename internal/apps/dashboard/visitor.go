@@ -19,8 +19,12 @@ const (
 	// signInHeader is the response header that tells the page that the agent has refused it, and not a proxy.
 	signInHeader = "Fairlead-Sign-In"
 	// signedOutHeader is the response header that tells the page that its browser had a session, which has ended.
+	// Its value is signedOut.
 	signedOutHeader = "Fairlead-Signed-Out"
-	// howToSignIn is all that a visitor who is not admitted gets to read.
+	// signedOut is the advice for a browser whose session has ended.
+	signedOut = "You are signed out, because the agent has restarted or 12 hours have passed. " +
+		`To sign in again, run "fairlead dashboard" where the agent runs, and open the link that it prints.`
+	// howToSignIn is the advice for any other visitor who is not admitted.
 	howToSignIn = `To sign in, run "fairlead dashboard" where the agent runs, and open the link that it prints. ` +
 		"A proxy must send dashboard.proxy_secret. To let everyone see tenants and job ids, set dashboard.anonymous: true."
 )
@@ -51,10 +55,24 @@ func (h *handler) admits(r *http.Request) bool {
 	return settings.Anonymous || h.hasSession(r) || hasProxySecret(r, settings)
 }
 
+// hadSession reports whether a request without a valid session still has the cookie of one.
+func hadSession(r *http.Request) bool {
+	_, err := r.Cookie(cookieName(r))
+	return err == nil
+}
+
+// signInAdvice returns all that a visitor who is not admitted gets to read.
+func signInAdvice(r *http.Request) string {
+	if hadSession(r) {
+		return signedOut
+	}
+	return howToSignIn
+}
+
 // askToSignIn responds to a request that is not admitted.
-func askToSignIn(w http.ResponseWriter) {
+func askToSignIn(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set(signInHeader, "required")
-	http.Error(w, howToSignIn, http.StatusForbidden)
+	http.Error(w, signInAdvice(r), http.StatusForbidden)
 }
 
 func hasProxySecret(r *http.Request, s config.Dashboard) bool {

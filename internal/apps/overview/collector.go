@@ -39,6 +39,8 @@ type collector struct {
 type queueState struct {
 	trend        trend
 	counters     counters
+	resumes      resumes
+	causes       Causes             // from the last successful refresh
 	shown        *api.QueueOverview // from the last successful refresh
 	sample       Sample             // from the last successful query
 	dead         uint64             // the number of dead letters at the last refresh
@@ -51,7 +53,7 @@ type queueState struct {
 // collect builds an overview by querying each queue in turn. A queue that cannot be queried keeps its last known state.
 // The viewers argument is false if only the metrics need the result. collect then skips the details that only people
 // read: the ages of tenants' jobs, the latest dead letters and the delayed retries.
-func (c *collector) collect(ctx context.Context, source Source, ledger *Ledger, viewers bool) *api.Overview {
+func (c *collector) collect(ctx context.Context, source Source, ledger *Ledger, viewers bool) *Snapshot {
 	ctx, cancel := context.WithTimeout(ctx, overviewTimeout)
 	defer cancel()
 	now := time.Now()
@@ -59,6 +61,7 @@ func (c *collector) collect(ctx context.Context, source Source, ledger *Ledger, 
 	c.last = now
 	defs, weights, disconnected := source.Definitions(), ledger.drain(), !o.Status.Broker.Connected
 	var failed []string
+	causes := map[string]Causes{}
 	for _, def := range defs {
 		r := c.queues[def.Name]
 		if r == nil {
@@ -74,7 +77,7 @@ func (c *collector) collect(ctx context.Context, source Source, ledger *Ledger, 
 			failed = append(failed, fmt.Sprintf("queue %s: %v", def.Name, err))
 			r.markStale(def)
 		}
-		o.Queues = append(o.Queues, *r.shown)
+		o.Queues, causes[def.Name] = append(o.Queues, *r.shown), r.causes
 	}
 	if disconnected {
 		failed = []string{"NATS cannot be reached: showing the last known state of the queues"}
@@ -84,7 +87,7 @@ func (c *collector) collect(ctx context.Context, source Source, ledger *Ledger, 
 	}
 	o.Problem = strings.Join(failed, "; ")
 	o.TookSeconds = time.Since(now).Seconds()
-	return o
+	return &Snapshot{o, causes}
 }
 
 // markStale handles a queue that cannot be queried now. It keeps the queue's last overview, or creates an empty one. It
@@ -130,7 +133,8 @@ func (r *queueState) refresh(ctx context.Context, source Source, def config.Queu
 	}
 	rows := min(max(MaxRows/queues, LeastRows), MostRows)
 	noisy := r.trend.add(q, status, p, rows)
-	addKinds(q, status, rows)
+	r.resumes = r.resumes.advance(status.Kinds, p.at)
+	second := addKinds(q, status, r.resumes, rows)
 	if i := slices.IndexFunc(q.Tenants, func(t api.TenantOverview) bool { return t.Noisy }); i >= 0 {
 		q.SlotRemedies = spare.Remedies(&def, q.Tenants[i].Plan)
 	}
@@ -145,7 +149,8 @@ func (r *queueState) refresh(ctx context.Context, source Source, def config.Queu
 		r.retries.refresh(ctx, source, def, q)
 		r.retries.addTo(q)
 	}
-	r.shown = q
+	paused := status.Controls.PausedKeys
+	r.shown, r.causes = q, Causes{SecondCulprit: second, PausedKeys: latestPauses(paused, LeastRows), PausedKeysTotal: len(paused)}
 	return nil
 }
 
@@ -171,7 +176,7 @@ func addAges(ctx context.Context, source Source, q *api.QueueOverview, most int)
 			return err
 		}
 		t.OldestAgeSeconds = age
-		if !t.Outsized {
+		if !t.Outsized && !t.Paused {
 			class.OldestAgeSeconds = max(class.OldestAgeSeconds, age)
 		}
 		most--

@@ -19,12 +19,12 @@ const (
 )
 
 // addKinds fills in the kinds of the overview q, whose tenants must be classified already. It lists about the given
-// number of rows, and the paused kinds.
-func addKinds(q *api.QueueOverview, status *api.QueueStatus, rows int) {
+// number of rows, and the paused kinds. If one kind fails and another is slow, it returns the slow one.
+func addKinds(q *api.QueueOverview, status *api.QueueStatus, resumed resumes, rows int) (second *api.Culprit) {
 	total := recentOf(status.Usage)
 	q.KindsTotal = len(status.Kinds)
 	if q.KindsTotal == 0 {
-		return
+		return nil
 	}
 	byFailures := slices.SortedStableFunc(slices.Values(status.Kinds), func(a, b api.KindStat) int {
 		return cmp.Compare(recentOfKind(b, total).failed, recentOfKind(a, total).failed)
@@ -34,7 +34,11 @@ func addKinds(q *api.QueueOverview, status *api.QueueStatus, rows int) {
 			q.Kinds = append(q.Kinds, k)
 		}
 	}
-	q.Culprit = cmp.Or(blameForFailures(byFailures[0], status), blameForTime(status.Kinds[0], status, q.Noisy))
+	failing, slow := blameForFailures(status, resumed), blameForTime(status.Kinds[0], status, resumed, q.Noisy)
+	if q.Culprit = cmp.Or(failing, slow); slow != nil && slow.Kind != q.Culprit.Kind {
+		return slow
+	}
+	return nil
 }
 
 // recentOfKind estimates a kind's recent usage from its ratios, and from the usage of the whole queue. A ratio alone
@@ -62,30 +66,61 @@ func splitByKind(k api.KindStat, status *api.QueueStatus) (own, rest recentUsage
 	return total.minus(rest), rest
 }
 
-// blameForFailures names k if it has most of the failures and fails far more often than other jobs, or returns nil.
-func blameForFailures(k api.KindStat, status *api.QueueStatus) *api.Culprit {
+// blameForFailures names the kind that has most of the failures and fails far more often than other jobs, or returns nil.
+// Of a kind that was paused, only the attempts since its resume count.
+func blameForFailures(status *api.QueueStatus, resumed resumes) *api.Culprit {
+	all := recentOf(status.Usage)
+	failures := func(k api.KindStat) float64 {
+		if r, ok := resumed[k.Kind]; ok {
+			return r.recent.failed
+		}
+		return recentOfKind(k, all).failed
+	}
+	k := slices.MaxFunc(status.Kinds, func(a, b api.KindStat) int { return cmp.Compare(failures(a), failures(b)) })
 	own, rest := splitByKind(k, status)
+	rate := k.FailureRate
+	for _, one := range status.Kinds {
+		if r, ok := resumed[one.Kind]; ok && one.Kind == k.Kind {
+			own, rate = r.recent, min(ratio(r.recent.failed, r.recent.ended), 1)
+		} else if ok {
+			rest = rest.minus(recentOfKind(one, all)).plus(r.recent)
+		}
+	}
 	total := own.plus(rest)
 	notable := total.failed >= max(notableFailures, notableFailureRate*total.ended)
-	standsOut := rest.ended >= 1 && k.FailureRate > hogFactor*rest.failed/rest.ended
+	standsOut := rest.ended >= 1 && rate > hogFactor*rest.failed/rest.ended
 	if k.Kind == api.OtherKinds || !notable || !standsOut || own.failed < explainingPart*total.failed {
 		return nil
 	}
 	return &api.Culprit{Kind: k.Kind, Says: fmt.Sprintf("the kind %s causes %.0f%% of the failures, and %.0f%% of its attempts fail",
-		k.Kind, 100*own.failed/total.failed, 100*k.FailureRate)}
+		k.Kind, 100*own.failed/total.failed, 100*rate)}
 }
 
 // blameForTime names k if its long jobs take most of the worker time while jobs wait, or returns nil.
-func blameForTime(k api.KindStat, status *api.QueueStatus, noisy api.TenantsOverview) *api.Culprit {
+func blameForTime(k api.KindStat, status *api.QueueStatus, resumed resumes, noisy api.TenantsOverview) *api.Culprit {
 	own, rest := splitByKind(k, status)
 	dominates := k.Running > 0 && k.Share >= dominantShare && own.held >= hogSeconds
 	jobSeconds := max(k.MeanSeconds, ratio(own.held, own.ended+float64(k.Running))) // the mean misses jobs that hang
+	if r, ok := resumed[k.Kind]; ok {
+		jobSeconds = ratio(r.recent.held, r.recent.ended+float64(k.Running)) // 0 while it is paused
+	}
 	standsOut := rest.ended >= 1 && jobSeconds > hogFactor*rest.held/rest.ended
-	if k.Kind == api.OtherKinds || status.Waiting == 0 || !dominates || !standsOut {
+	if k.Kind == api.OtherKinds || !anyUnpausedWaits(status) || !dominates || !standsOut {
 		return nil
 	}
 	return &api.Culprit{
 		Kind: k.Kind, OneTenant: noisy.Tenants == 1 && noisy.Work.TimeShare >= explainingPart*k.Share,
 		Says: fmt.Sprintf("the kind %s takes %.0f%% of the worker time, with %d of %d running jobs", k.Kind, 100*k.Share, k.Running, status.InFlight),
 	}
+}
+
+// anyUnpausedWaits reports whether any job waits whose tenant is not paused.
+func anyUnpausedWaits(status *api.QueueStatus) bool {
+	waiting := status.Waiting
+	for _, k := range status.Keys {
+		if k.Paused {
+			waiting -= min(k.Waiting, waiting)
+		}
+	}
+	return waiting > 0
 }

@@ -1,9 +1,11 @@
 package overview
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
 )
@@ -54,13 +56,13 @@ func TestWhichKindIsBlamed(t *testing.T) {
 		"the shared row":                {statusOfLoads(0, healthy, kindLoad{api.OtherKinds, 100, 100, 1, 1, 0}), ""},
 	} {
 		var q api.QueueOverview
-		addKinds(&q, c.status, MostRows)
+		addKinds(&q, c.status, nil, MostRows)
 		if got := q.Culprit; (got == nil) != (c.says == "") || got != nil && (got.OneTenant || !strings.Contains(got.Says, c.says)) {
 			t.Errorf("%s: %+v, want %q", name, got, c.says)
 		}
 	}
 	q := api.QueueOverview{Noisy: api.TenantsOverview{Tenants: 1, Work: api.Work{TimeShare: 0.9}}}
-	if addKinds(&q, statusOfLoads(50, slow, healthy), MostRows); !q.Culprit.OneTenant {
+	if addKinds(&q, statusOfLoads(50, slow, healthy), nil, MostRows); !q.Culprit.OneTenant {
 		t.Error("the kind hides the one tenant that runs it")
 	}
 }
@@ -74,7 +76,7 @@ func TestFailingAndPausedKindsAreListedAmongMany(t *testing.T) {
 	status := statusOfLoads(0, loads...)
 	status.Kinds[40].Paused = true
 	var q api.QueueOverview
-	addKinds(&q, status, 2)
+	addKinds(&q, status, nil, 2)
 	var listed []string
 	for _, k := range q.Kinds {
 		listed = append(listed, k.Kind)
@@ -92,5 +94,54 @@ func TestJobsOfAPausedKindMakeNoTenantNoisy(t *testing.T) {
 	q := new(trend).viewStatus(0, 10, status, newPeriod())
 	if q.Noisy.Tenants != 1 || !q.Tenants[1].Noisy || q.Tenants[0].Waiting != 5000 {
 		t.Errorf("want only the flood to be noisy: %+v", q.Tenants)
+	}
+}
+
+func TestOnlyFailuresSinceAResumeCount(t *testing.T) {
+	status := statusOfLoads(0, kindLoad{"mail", 300, 0, 30, 30, 3}, kindLoad{"pdf", 100, 100, 1, 1, 0}, kindLoad{"sms", 40, 40, 1, 1, 0})
+	pdf, sms := &status.Kinds[1], &status.Kinds[2]
+	var resumed resumes
+	now := start
+	want := func(when, kind string) {
+		t.Helper()
+		now = now.Add(time.Second)
+		resumed = resumed.advance(status.Kinds, now)
+		var q api.QueueOverview
+		if addKinds(&q, status, resumed, MostRows); cmp.Or(q.Culprit, &api.Culprit{}).Kind != kind {
+			t.Errorf("%s: the culprit is %+v, want %q", when, q.Culprit, kind)
+		}
+	}
+	pdf.Paused = true
+	want("beside a paused kind", "sms")
+	sms.Paused = true
+	want("with both paused", "")
+	pdf.Paused, pdf.Ended = false, pdf.Ended+50
+	want("after a repair", "")
+	pdf.Ended, pdf.Failed = pdf.Ended+50, pdf.Failed+50
+	want("after new failures", "pdf")
+}
+
+func TestAFailingKindHidesNoSlowOne(t *testing.T) {
+	status := statusOfLoads(50, kindLoad{"pdf", 20, 0, 200, 270, 21}, kindLoad{"mail", 300, 0, 30, 30, 3}, kindLoad{"sms", 100, 100, 1, 1, 0})
+	var q api.QueueOverview
+	if second := addKinds(&q, status, nil, MostRows); q.Culprit.Kind != "sms" || second == nil || second.Kind != "pdf" {
+		t.Errorf("the culprits are %+v and %+v", q.Culprit, second)
+	}
+	status.Keys = []api.KeyStat{{Key: "flood", Waiting: 50, Paused: true}}
+	if second := addKinds(&q, status, nil, MostRows); second != nil {
+		t.Errorf("%s, although only a paused tenant waits", second.Says)
+	}
+}
+
+func TestAPausedTenantIsNotNoisyAndHidesNoOther(t *testing.T) {
+	stopped := waitingTenant("stopped", 5000)
+	stopped.Paused = true
+	var tr trend
+	q := tr.view(0, 10, []api.KeyStat{stopped, waitingTenant("flood", 500), waitingTenant("a", 1)}, nil)
+	if q.Noisy.Waiting != 500 || q.Quiet.Waiting != 1 || q.Tenants[0].Noisy || !q.Tenants[1].Noisy {
+		t.Errorf("want only the flood to be noisy: %+v", q.Tenants)
+	}
+	if tr.flagged.tenants != 2 {
+		t.Errorf("the metrics count %d large backlogs, want both", tr.flagged.tenants)
 	}
 }

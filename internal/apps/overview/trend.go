@@ -68,6 +68,8 @@ type tenant struct {
 	tally
 }
 
+func (t tenant) isPaused() bool { return t.Paused }
+
 // row returns the tenant's row for the overview. all is the tally of the whole queue, and window is the window's length
 // in seconds.
 func (t tenant) row(all tally, window float64) api.TenantOverview {
@@ -100,8 +102,8 @@ func (t *trend) slide(p *period) (window float64, sum *period) {
 // add updates the trend with the queue's current status and with p, the deliveries since the last call. It then fills
 // in the rates and the tenants of the overview q. The rows argument limits how many tenants are listed.
 //
-// It returns the keys of the tenants that have an unusually large backlog or monopolize the workers. This includes both
-// the noisy and the outsized tenants; see trend.classify.
+// It returns the keys of the tenants that have an unusually large backlog or monopolize the workers. This includes the
+// outsized and the paused ones; see trend.classify.
 func (t *trend) add(q *api.QueueOverview, status *api.QueueStatus, p *period, rows int) (isNoisy map[string]bool) {
 	window, sum := t.slide(p)
 	all := activeTenants(status, sum.tenants)
@@ -119,6 +121,9 @@ func (t *trend) add(q *api.QueueOverview, status *api.QueueStatus, p *period, ro
 		competing = activeTenants(backlog, sum.tenants)
 	}
 	t.markNoisy(competing, backlog, hidden, p.at)
+	if rest := slices.DeleteFunc(slices.Clone(competing), tenant.isPaused); len(rest) < len(competing) {
+		t.markNoisy(rest, withoutPaused(backlog), hidden, p.at) // a paused backlog must not hide another flood
+	}
 	hogs := noisyByTime(competing, hidden)
 	for _, key := range hogs {
 		t.noisy[key] = p.at
@@ -154,8 +159,8 @@ func (t *trend) add(q *api.QueueOverview, status *api.QueueStatus, p *period, ro
 	}
 	for _, one := range all {
 		row := one.row(total, window)
-		row.Outsized = outsized(one)
-		row.Noisy = isNoisy[one.Key] && !row.Outsized
+		row.Outsized = outsized(one) && !one.Paused
+		row.Noisy = isNoisy[one.Key] && !row.Outsized && !one.Paused
 		t.rows[one.Key] = row
 	}
 	for _, one := range shown {
@@ -181,33 +186,23 @@ func (t *trend) unlistedTimeShares(busiest []api.KeyStat, listed []api.TenantOve
 	return shares
 }
 
-// onlyRunnable returns a copy of the status in which only the jobs that could start count as waiting. The jobs of a
-// paused kind pile up through no fault of their tenants, and the leader does not count them by tenant.
-func onlyRunnable(status *api.QueueStatus) *api.QueueStatus {
-	s := *status
-	s.Waiting, s.Keys, s.Busiest = s.Runnable, slices.Clone(s.Keys), slices.Clone(s.Busiest)
-	for _, keys := range [][]api.KeyStat{s.Keys, s.Busiest} {
-		for i := range keys {
-			keys[i].Waiting = keys[i].Runnable
-		}
-	}
-	return &s
-}
-
 // classify sums the tenants in two groups. Noisy tenants have an unusually large backlog or monopolize the workers, and
 // the others are quiet.
 //
 // An outsized tenant has a large backlog, but gets less than its fair share. It is in neither group, because it takes
-// nothing from other tenants, and its jobs wait only behind its own backlog.
+// nothing from other tenants, and its jobs wait only behind its own backlog. The same goes for a paused tenant.
 func (t *trend) classify(all []tenant, hidden tally, outsized func(tenant) bool) (quiet, noisy tally) {
 	quiet, t.flagged = hidden, tally{} // hidden tenants are quiet: the largest backlogs are always listed
 	for _, one := range all {
-		if _, marked := t.noisy[one.Key]; !marked {
-			quiet.add(one.tally)
-			continue
+		_, marked := t.noisy[one.Key]
+		if marked {
+			t.flagged.add(one.tally)
 		}
-		t.flagged.add(one.tally)
-		if !outsized(one) {
+		switch {
+		case one.Paused:
+		case !marked:
+			quiet.add(one.tally)
+		case !outsized(one):
 			noisy.add(one.tally)
 		}
 	}

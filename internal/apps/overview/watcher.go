@@ -67,7 +67,7 @@ type Watcher struct {
 
 	sem       chan struct{} // a lock with capacity 1, which guards the fields below
 	collector collector
-	last      *api.Overview // the cached overview for viewers, or nil
+	last      *Snapshot // the cached overview for viewers, or nil
 }
 
 // NewWatcher returns a Watcher that stays idle until its first request. The ledger must not be shared with another
@@ -82,6 +82,15 @@ func NewWatcher(source Source, ledger *Ledger) *Watcher {
 // Overview returns the cached overview, or builds a new one if the cached one is too old. All callers share the result,
 // and must not modify it.
 func (w *Watcher) Overview(ctx context.Context) (*api.Overview, error) {
+	s, err := w.Snapshot(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return s.Overview, nil
+}
+
+// Snapshot is like [Watcher.Overview], and adds what the dashboard's headline needs.
+func (w *Watcher) Snapshot(ctx context.Context) (*Snapshot, error) {
 	if err := w.acquire(ctx); err != nil {
 		return nil, err
 	}

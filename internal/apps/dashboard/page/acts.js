@@ -1,11 +1,12 @@
 // What a browser may do that opened the link of fairlead dashboard. The calls are those of the admin socket.
 /** @import { Choice, Profile, Queue, Tenant } from './types.js' */
-import { refusal } from './data.js';
+import { findProfileOnce, refusal } from './data.js';
 import { open, step } from './dialog.js';
 import { ROOT } from './root.js';
 import { localTime } from './times.js';
-import { count, keyName, plural, short, visible } from './words.js';
+import { abridged, count, keyName, plural, visible } from './words.js';
 
+export const STEPS_DELETED = 'steps_deleted';
 const LONGEST_REASON = 256; // bytes; see api.MaxPauseReason
 
 /** What a page knows of a tenant. @typedef {{ key: string } & Partial<Profile & Tenant>} Known */
@@ -21,6 +22,11 @@ export class Refusal extends Error {
     super(refusal(reply));
     this.reply = reply;
   }
+
+  /** Whether a dead letter has lost its steps, so that only a restart can retry it. */
+  get needsRestart() {
+    return this.reply.includes(`"code":"${STEPS_DELETED}"`);
+  }
 }
 
 /** Returns what the agent answers, and throws what it says when it refuses. @type {(method: string, path: string, body?: object) => Promise<any>} */
@@ -30,7 +36,7 @@ export const call = async (method, path, body) => {
   };
   const answer = await fetch(`${ROOT}/v1/queues/${path}`, { method, body: body && JSON.stringify(body) }).catch(lost);
   const reply = await answer.text().catch(lost);
-  if (answer.ok) return reply && JSON.parse(reply);
+  if (answer.ok) return reply && Promise.resolve(reply).then(JSON.parse).catch(lost); // a proxy can answer with its own page
   if (answer.status >= 500 && refusal(reply) === reply.trim()) lost(); // the agent fails in JSON, so this is a proxy's page
   throw new Refusal(reply);
 };
@@ -104,14 +110,19 @@ const setWeight = (queue, tenant, name) => step('Set its weight…', (panel) => 
 }));
 
 /** @type {TenantChoice} */
-const assignPlan = (queue, tenant, name) => step('Assign a plan…', (panel) => panel.fill({
-  title: panel.title,
-  field: { id: 'plan', label: `Plan: ${tenant.plans?.join(', ')}. Leave it empty to remove the assignment.`, value: tenant.plan },
-  choices: [['Assign the plan', async (plan) => {
-    const path = `${keyPath(queue.name, tenant.key)}/plan`;
-    const now = plan ? await call('PUT', path, { plan }) : await call('DELETE', path);
-    return now.plan ? `${name} has the plan ${now.plan}.` : `${name} has no plan.`;
-  }]],
+const assignPlan = (queue, { key }, name) => step('Assign a plan…', (panel) => panel.load(async () => {
+  const { value: profile, error } = await findProfileOnce(queue.name, key);
+  if (!profile) throw new Error(error);
+  if (!profile.plans) return { title: panel.title, says: `The queue ${queue.name} has no plans. Define them under "plans" in its configuration.` };
+  return {
+    title: panel.title,
+    field: { id: 'plan', label: `Plan: ${profile.plans.join(', ')}. Leave it empty to remove the assignment.`, value: profile.plan },
+    choices: [['Assign the plan', async (plan) => {
+      const path = `${keyPath(queue.name, key)}/plan`;
+      const now = plan ? await call('PUT', path, { plan }) : await call('DELETE', path);
+      return now.plan ? `${name} has the plan ${now.plan}.` : `${name} has no plan.`;
+    }]],
+  };
 }));
 
 /** @type {TenantChoice} */
@@ -130,9 +141,15 @@ const erase = (queue, tenant, name) => ['Erase…', async () => {
   return `${name} is erased, with ${removed}. Its data will be gone from NATS by ${localTime(done.gone_by)}.${kept}`;
 }];
 
+/** @type {(queue: Queue, key: string) => void} */
+export const resumeTenant = (queue, key) => {
+  const name = abridged(keyName(key), 40);
+  open({ title: `Tenant ${name} of ${queue.name}`, choices: [pauseOf(() => keyPath(queue.name, key), name, true)] });
+};
+
 /** @type {(queue: Queue, tenant: Known) => void} */
 export const changeTenant = (queue, tenant) => {
-  const name = short(keyName(tenant.key), 40);
+  const name = abridged(keyName(tenant.key), 40);
   const known = 'weight' in tenant; // a tenant without figures may be paused or not
   /** @type {Choice[]} */
   const choices = [
@@ -143,8 +160,8 @@ export const changeTenant = (queue, tenant) => {
       const done = await call('POST', `${queue.name}/cancel`, { key: tenant.key });
       return `Cancelled ${plural(done.waiting, 'waiting job')} and ${count(done.running)} running.`;
     }],
-    ...(tenant.plans ? [assignPlan(queue, tenant, name)] : []),
-    ...(tenant.held_back?.some((limit) => limit.because === 'snoozed' && limit.key === tenant.key) && !tenant.paused ? [unsnooze(queue, tenant, name)] : []),
+    assignPlan(queue, tenant, name),
+    ...((tenant.held_back ?? queue.held_back).some((limit) => limit.because === 'snoozed' && limit.key === tenant.key) && !tenant.paused ? [unsnooze(queue, tenant, name)] : []),
     erase(queue, tenant, name),
   ];
   const facts = known ? { waiting: count(tenant.waiting ?? 0), running: count(tenant.in_flight ?? 0), weight: String(tenant.weight) } : undefined;

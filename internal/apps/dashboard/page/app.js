@@ -3,8 +3,10 @@
 import { forget } from './data.js';
 import { unseenNotices } from './dialog.js';
 import { byId, h, patch } from './dom.js';
+import { follow } from './headline.js';
 import { go } from './links.js';
-import { card, empty, notice, tab } from './parts.js';
+import { card, empty, isOperator, notice, tab } from './parts.js';
+import { holdHeight, keepingPlace } from './place.js';
 import { ROOT } from './root.js';
 import { viewOf } from './routes.js';
 import { remember } from './trends.js';
@@ -14,14 +16,15 @@ const INTERVAL_MS = 1000;
 const LEAST_PAUSE_MS = 200;
 const TIMEOUT_MS = 10000;
 const RESTART_NOTICE_MS = 10000;
-const SIGNED_OUT = 'You are signed out, because the agent has restarted or 12 hours have passed. ' +
-  'To sign in again, run "fairlead dashboard" where the agent runs, and open the link that it prints.';
 const search = /** @type {HTMLInputElement} */ (byId('search'));
 
 /** @type {Overview | undefined} */
 let overview;
 let restartedAt = 0;
-let signedOut = false;
+/** The agent's advice to a browser whose session has ended. */
+let signedOut = '';
+/** The view that is shown, apart from the filters and the page of its list. */
+let shownView = '';
 /** What the latest single click has hit. @type {Element | null | false} */
 let clicked = null;
 
@@ -45,7 +48,7 @@ function floatNotices(floating) {
   style.paddingBottom = floating ? `${Math.max(parseFloat(style.paddingBottom) || 0, notices.offsetHeight)}px` : '';
 }
 
-function draw() {
+function build() {
   patch(byId('background'), h('div', {}, ...unseenNotices()));
   if (!overview) return;
   const { status, problem } = overview;
@@ -60,19 +63,26 @@ function draw() {
     problem && notice(problem, 'bad'),
     ...(status.warnings ?? []).map((warning) => notice(warning)),
     Date.now() - restartedAt < RESTART_NOTICE_MS && notice('The agent has restarted.'),
-    signedOut && notice(SIGNED_OUT),
+    signedOut && notice(signedOut),
     ...(view.floating ?? [])));
   floatNotices(Boolean(view.floating));
   patch(byId('view'), h('main', {}, h('div', { 'data-row': path }, ...view.body)));
 }
 
+const draw = () => keepingPlace(build);
+
 /** @type {(headers: Headers) => void} */
 function showVisitor(headers) {
   const name = decodeURIComponent(headers.get('Fairlead-User') ?? '');
+  const wasOperator = isOperator();
   const operator = document.body.classList.toggle('may-act', headers.has('Fairlead-May-Act'));
+  if (wasOperator && !operator) {
+    forget();
+    dispatchEvent(new Event('signout')); // whoever keeps what only an operator may see drops it
+  }
   search.placeholder = operator ? 'Find a job by id or content, or a tenant' : 'Find a job by id, or a tenant';
   search.ariaLabel = search.placeholder;
-  signedOut = headers.has('Fairlead-Signed-Out');
+  signedOut = headers.get('Fairlead-Signed-Out') ?? '';
   document.body.classList.toggle('viewer', name !== '' && !operator);
   text(byId('user'), name && `${operator ? 'Operator' : 'Viewer'}: ${visible(name)}`);
 }
@@ -92,6 +102,7 @@ function askToSignIn(advice) {
   text(byId('agent'), '');
   patch(byId('menu'), h('nav', {}));
   patch(byId('notices'), h('div', {}));
+  holdHeight(false);
   patch(byId('view'), h('main', {}, h('div', { 'data-row': 'sign-in' }, card('Sign in', '', empty(advice)))));
 }
 
@@ -107,7 +118,7 @@ async function look() {
     /** @type {Overview} */
     const next = await answer.json();
     if (overview && overview.status.started_at !== next.status.started_at) restartedAt = Date.now();
-    overview = next;
+    overview = { ...next, headline: follow(overview?.headline, next) };
     showVisitor(answer.headers);
   } catch {
     document.body.classList.add('cold');
@@ -124,7 +135,11 @@ async function look() {
 
 function arrive() {
   search.value = history.state?.typed ?? new URLSearchParams(location.search).get('q') ?? '';
-  forget();
+  const view = `${location.pathname} ${new URLSearchParams(location.search).get('key')}`;
+  const onlyListChanges = view === shownView && location.pathname !== `${ROOT}/search`;
+  shownView = view;
+  holdHeight(onlyListChanges);
+  forget(onlyListChanges);
   draw();
   if (overview && document.activeElement === document.body) byId('view').focus({ preventScroll: true });
 }
@@ -153,10 +168,11 @@ addEventListener('keydown', (event) => {
   if (event.key !== '/' || (event.target instanceof HTMLInputElement && event.target.type !== 'checkbox')) return;
   event.preventDefault();
   search.focus();
+  search.select();
 });
 search.form?.addEventListener('submit', (event) => {
   event.preventDefault();
-  go(`${ROOT}/search`, { typed: search.value }); // not in the address, which a proxy would log after a reload
+  go(`${ROOT}/search`, { typed: search.value, id: Date.now() }); // not in the address, which a proxy would log after a reload
 });
 // Through a port-forward, the page can be opened without its prefix.
 if (!location.pathname.startsWith(`${ROOT}/`)) history.replaceState(null, '', ROOT + location.pathname + location.search);

@@ -12,19 +12,25 @@ const REST_FACTOR = 4; // a slow question is asked less often
 /** How old an answer may become, in milliseconds. */
 export const FRESH = { live: 500, list: 2500, slow: 10000, rare: 60000 };
 
-/** @type {Map<string, Answer<any> & { due: number, loading?: boolean }>} */
+/** The answers by their questions. @typedef {Map<string, Answer<any> & { due: number, loading?: boolean }>} Answers */
+
+/** @type {Answers} */
 const answers = new Map();
+const LIST = /^\/(jobs|v1)\b/; // the questions that a list's filters change
 
 /** It counts the calls of expire, because an answer that was under way at such a call is outdated too. */
 let changes = 0;
 let requests = new AbortController();
 
-/** Forgets all answers and cancels the open requests, when the view changes. @type {() => void} */
-export function forget() {
-  answers.clear();
+/** Forgets all answers, or those of lists, and cancels the open requests. @type {(onlyLists?: boolean) => void} */
+export function forget(onlyLists = false) {
+  for (const question of answers.keys()) if (!onlyLists || LIST.test(question)) answers.delete(question);
   requests.abort();
   requests = new AbortController();
 }
+
+/** Reports whether the view still waits for a first answer. @type {() => boolean} */
+export const isAwaited = () => [...answers.values()].some((answer) => answer.loading && !('error' in answer));
 
 /** Asks all questions again after an action. The old answers stay until the new ones come. @type {() => void} */
 export function expire() {
@@ -47,7 +53,7 @@ export function refusal(body) {
   }
 }
 
-/** A request with a body is a POST, which keeps that text out of the address. @type {(url: string, form?: URLSearchParams | string, timeout?: number) => Promise<Answer<unknown>>} */
+/** A request with a body is a POST, which keeps that text out of the address. @type {(url: string, form?: URLSearchParams | string, timeout?: number) => Promise<Answer<any>>} */
 async function load(url, form, timeout = TIMEOUT_MS) {
   try {
     const signal = AbortSignal.any([requests.signal, AbortSignal.timeout(timeout)]);
@@ -60,17 +66,18 @@ async function load(url, form, timeout = TIMEOUT_MS) {
   }
 }
 
-/** @type {(url: string, fresh: number, form?: URLSearchParams | string, timeout?: number) => Answer<any>} */
-function ask(url, fresh, form, timeout) {
+/** @type {(url: string, fresh: number | ((value: any) => number), form?: URLSearchParams | string, options?: { timeout?: number, store?: Answers }) => Answer<any>} */
+function ask(url, fresh, form, { timeout, store = answers } = {}) {
   const question = `${url} ${form ?? ''}`;
-  const answer = answers.get(question) ?? { due: 0 };
-  answers.set(question, answer);
-  const [began, changesBefore] = [performance.now(), changes];
+  const answer = store.get(question) ?? { due: 0 };
+  store.set(question, answer);
+  const [began, changesBefore, { signal }] = [performance.now(), changes, requests];
   if (!answer.loading && answer.due <= began) {
     answer.loading = true;
     load(url, form, timeout).then((result) => {
       const now = performance.now();
-      Object.assign(answer, result, { loading: false, due: changes > changesBefore ? 0 : now + Math.max(fresh, REST_FACTOR * (now - began)) });
+      const rest = Math.max(typeof fresh === 'number' ? fresh : fresh(result.value), REST_FACTOR * (now - began));
+      Object.assign(answer, { loading: false }, !signal.aborted && { ...result, due: changes > changesBefore ? 0 : now + rest });
       redraw();
     });
   }
@@ -92,16 +99,20 @@ export const findSchedules = (query) => ask(`/schedules?${new URLSearchParams(qu
 
 // What a user has typed into the search box can be part of a payload, so these questions keep it out of their addresses.
 
-/** @type {(query: Record<string, string>, fresh: number) => Answer<JobPage>} */
-export const searchJobs = (query, fresh) => ask('/jobs', fresh, new URLSearchParams(query));
+/** It follows unfinished jobs as a list does. @type {(query: Record<string, string>) => Answer<JobPage>} */
+export const searchJobs = (query) => ask('/jobs', (/** @type {JobPage | undefined} */ page) => (
+  page?.jobs.some((job) => !job.ended_at) ? FRESH.list : FRESH.slow), new URLSearchParams(query));
+
+/** The agent reads lists of jobs for this, so it is asked once. @type {(queue: string, text: string) => Answer<string[]>} */
+export const searchTenants = (queue, text) => ask('/suggestions', Infinity, new URLSearchParams({ queue, text }));
 
 /** @type {(queue: string, text: string) => Answer<SchedulePage>} */
 export const searchSchedules = (queue, text) => ask('/schedules', FRESH.slow, new URLSearchParams({ queue, text }));
 
-/** @type {(queue: string, contains: string, after: string) => Answer<JobPage>} */
-export function searchPayloads(queue, contains, after) {
+/** The caller keeps the answers, so they outlast the view. @type {(queue: string, contains: string, after: string, store: Answers) => Answer<JobPage>} */
+export function searchPayloads(queue, contains, after, store) {
   const page = new URLSearchParams({ max: JOBS_FOUND, ...(after && { after }) });
-  return ask(`/v1/queues/${queue}/jobs/search?${page}`, Infinity, JSON.stringify({ contains }), SEARCH_TIMEOUT_MS);
+  return ask(`/v1/queues/${queue}/jobs/search?${page}`, Infinity, JSON.stringify({ contains }), { timeout: SEARCH_TIMEOUT_MS, store });
 }
 
 /** @type {(queue: string, seq: number) => Answer<KeptPayload>} */
@@ -112,6 +123,9 @@ export const findTenant = (queue, key) => ask(`/tenant?${new URLSearchParams({ q
 
 /** @type {(queue: string, key: string) => Answer<Profile>} */
 export const findProfile = (queue, key) => ask(`/profile?${new URLSearchParams({ queue, key })}`, FRESH.list);
+
+/** @type {(queue: string, key: string) => Promise<Answer<Profile>>} */
+export const findProfileOnce = (queue, key) => load(`/profile?${new URLSearchParams({ queue, key })}`);
 
 /** @type {() => Answer<{ workers: Worker[] }>} */
 export const findWorkers = () => ask('/workers', FRESH.list);

@@ -3,6 +3,7 @@
 import { expire } from './data.js';
 import { byId, h, redraw } from './dom.js';
 import { button } from './parts.js';
+import { focusedPlace, returnTo } from './place.js';
 import { text, visible } from './words.js';
 
 const dialog = /** @type {HTMLDialogElement} */ (byId('act'));
@@ -11,6 +12,9 @@ const dialog = /** @type {HTMLDialogElement} */ (byId('act'));
 let latest;
 /** The panels whose action is running, or has ended out of sight. @type {Set<Panel>} */
 const unseen = new Set();
+
+/** Where the focus was when the dialog opened. @type {ReturnType<typeof focusedPlace>} */
+let opener;
 
 /** @type {(error: unknown) => string} */
 export const messageOf = (error) => (error instanceof Error ? error.message : String(error));
@@ -70,7 +74,10 @@ export class Panel {
     latest = this;
     if (!this.working) unseen.delete(this);
     byId('panel').replaceChildren(this.#node);
-    if (!dialog.open) dialog.showModal();
+    if (!dialog.open) {
+      opener = focusedPlace();
+      dialog.showModal();
+    }
     this.#focus();
     redraw();
     return this;
@@ -94,7 +101,8 @@ export class Panel {
   }
 
   /**
-   * Runs an action. Its buttons are gone meanwhile, so nothing is done twice. They come back if it fails or returns no sentence.
+   * Runs an action. Its buttons are gone meanwhile, so nothing is done twice. They come back if it fails or returns no sentence,
+   * unless it has offered another way.
    * @param {Choice[1]} act
    */
   async run(act) {
@@ -109,7 +117,7 @@ export class Panel {
       [said, tone] = [messageOf(error), 'bad'];
     }
     if (said && !tone) this.#input?.form?.remove();
-    else this.#choices.replaceChildren(...buttons);
+    else if (!this.#choices.children.length) this.#choices.replaceChildren(...buttons);
     if (this.shown || !said) unseen.delete(this);
     expire();
     this.#setWorking(false);
@@ -152,4 +160,19 @@ function unseenNotice(panel) {
 /** Returns a notice for each action whose state the dialog does not show. @type {() => HTMLElement[]} */
 export const unseenNotices = () => [...unseen].filter((panel) => !panel.shown).map(unseenNotice);
 
-dialog.addEventListener('close', redraw);
+/** Reports whether the dialog is in use. @type {() => boolean} */
+export const isOpen = () => dialog.open;
+
+dialog.addEventListener('close', () => {
+  redraw();
+  // The browser returns the focus only to a control that is still there.
+  if (!dialog.open && (document.activeElement === document.body || dialog.contains(document.activeElement))) returnTo(opener);
+});
+
+addEventListener('signout', () => {
+  unseen.clear();
+  latest = undefined;
+  dialog.close();
+  byId('panel').replaceChildren();
+  redraw();
+});

@@ -2,7 +2,7 @@
 /** @import { Job } from './types.js' */
 import { h } from './dom.js';
 import { ROOT } from './root.js';
-import { keyName, short, visible } from './words.js';
+import { abridged, keyName, visible } from './words.js';
 
 const LONGEST_NAME = 48;
 
@@ -14,11 +14,16 @@ export const jobURL = (queue, seq) => `${queueURL(queue)}/jobs/${seq}`;
 export const retriesURL = (queue, key) => `${queueURL(queue)}/${key === undefined ? 'jobs?' : `tenant?${new URLSearchParams({ key })}&`}state=delayed&retries=true`;
 
 /** @type {(href: string, name: string) => HTMLElement} */
-const link = (href, name) => h('a', { href, title: name }, h('bdi', {}, short(name, LONGEST_NAME)));
+const link = (href, name) => h('a', { href, title: name }, h('bdi', {}, abridged(name, LONGEST_NAME)));
 /** @type {(queue: string) => HTMLElement} */
 export const queueLink = (queue) => link(queueURL(queue), queue);
-/** @type {(queue: string, key: string) => HTMLElement} */
-export const tenantLink = (queue, key) => link(`${queueURL(queue)}/tenant?${new URLSearchParams({ key })}`, keyName(key));
+
+/** The link is never reused for another tenant. @type {(queue: string, key: string) => HTMLElement} */
+export function tenantLink(queue, key) {
+  const node = link(`${queueURL(queue)}/tenant?${new URLSearchParams({ key })}`, keyName(key));
+  node.dataset.row = `tenant ${key}`;
+  return node;
+}
 
 /** A link to the jobs of a kind: within the list that is shown, or else to all of the queue's. @type {(queue: string, kind: string) => HTMLElement} */
 export function kindLink(queue, kind) {
@@ -53,7 +58,7 @@ export function hereWith(changes) {
   return url.pathname + url.search;
 }
 
-/** Shows another view without loading the page again, which would empty the charts. @type {(url: string, state?: { typed: string }) => void} */
+/** Shows another view without loading the page again, which would empty the charts. @type {(url: string, state?: { typed: string, id: number }) => void} */
 export function go(url, state) {
   const from = location.pathname;
   history.pushState(state, '', url);

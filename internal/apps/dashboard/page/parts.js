@@ -1,5 +1,5 @@
 // The building blocks that views share.
-/** @import { Child, Level, Pause, Queue, Status, Tenant, Work } from './types.js' */
+/** @import { Child, Level, Pause, Queue, Tenant, Work } from './types.js' */
 /** @import { Column } from './table.js' */
 import { h } from './dom.js';
 import { retriesURL } from './links.js';
@@ -7,7 +7,7 @@ import { ROOT } from './root.js';
 import { count, percent, plural, rate, roughly, span, visible } from './words.js';
 
 /** @type {(title: string, hint: string, ...body: Child[]) => HTMLElement} */
-export const card = (title, hint, ...body) => h('section.card', { 'data-row': title }, h('h2', {}, title), hint && h('p.hint', {}, hint), ...body);
+export const card = (title, hint, ...body) => h('section.card', { 'data-row': title, tabindex: '-1' }, h('h2', {}, title), hint && h('p.hint', {}, hint), ...body);
 /** @type {(text: string, tone?: string) => HTMLElement} */
 export const badge = (text, tone = '') => h(`span.badge.${tone}`, {}, text);
 /** @type {(text: string, tone?: string) => HTMLElement} */
@@ -102,17 +102,6 @@ export const duration = (from, to) => span(seconds(from, to));
 /** @type {(queue: Queue, level: number) => string} */
 export const levelName = (queue, level) => queue.levels[level]?.name ?? String(level);
 
-const CAPSULES_NAMED = 5;
-
-/** Names the failing capsules of all agents, or only those that serve one queue. @type {(status: Status, queue?: string) => Child} */
-export function failingNotice({ agent, capsules, peers }, queue) {
-  const own = capsules.map((c) => ({ agent, capsule: c.name, failing: c.failing, queues: c.queues.map((q) => q.name) }));
-  const failing = [...own, ...peers].filter((c) => c.failing && (!queue || c.queues.includes(queue)));
-  const names = [...new Set(failing.map((c) => `${c.capsule} of agent ${c.agent}`))];
-  const list = names.slice(0, CAPSULES_NAMED).join(', ') + (names.length > CAPSULES_NAMED ? ` and ${names.length - CAPSULES_NAMED} more` : '');
-  return names.length > 0 && notice(`${names.length > 1 ? `Capsules ${list} are failing: their` : `Capsule ${list} is failing: its`} last attempts have all failed.`, 'bad');
-}
-
 const STALE_MS = 3000;
 
 /** @type {(queue: Queue, now: string) => Child[]} */
@@ -133,8 +122,16 @@ export const isOperator = () => document.body.classList.contains('may-act');
 /** A viewer is signed in through the proxy, and may read errors but not act. @type {() => boolean} */
 export const isViewer = () => document.body.classList.contains('viewer');
 
-/** Says who paused something, and why. @type {(what: string, pause: Pause, now: string) => string} */
-export const pauseSentence = (what, { at, by, reason }, now) => `${what} was paused${at ? ` ${between(at, now)} ago` : ''}${by ? ` by ${by}` : ''}${reason ? `: ${reason}` : '.'}`;
+/** Says who paused something, and why. The sentence lacks its subject. @type {(pause: Pause, now: string) => string} */
+export const pauseDetails = ({ at, by, reason }, now) => `was paused${at ? ` ${between(at, now)} ago` : ''}${by ? ` by ${by}` : ''}${reason ? `: ${reason}` : '.'}`;
+
+/** @type {(what: string, pause: Pause, now: string) => string} */
+export const pauseSentence = (what, pause, now) => `${what} ${pauseDetails(pause, now)}`;
 
 /** @type {(what: string, pause: Pause | undefined, now: string) => Child} */
 export const pauseNotice = (what, pause, now) => pause?.at && notice(pauseSentence(what, pause, now));
+
+/** Links to other pages of a list. @type {(...links: Child[]) => HTMLElement} */
+export const pager = (...links) => h('nav.chips', { 'aria-label': 'Pages', 'data-row': 'pages' }, ...links);
+/** @type {(href: string, text?: string) => HTMLElement} */
+export const nextPage = (href, text = 'Next page') => h('a', { href, rel: 'next', 'data-row': text, 'data-focus': 'next page' }, text);

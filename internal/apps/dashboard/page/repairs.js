@@ -1,7 +1,7 @@
 // Retries and deletes many dead letters. Each dialog says how many it will act on, and waits for a second click.
 /** @import { Content, DeadGroup, DeadSummary } from './types.js' */
 /** @import { Panel } from './dialog.js' */
-import { call, Refusal } from './acts.js';
+import { call, NoAnswer, Refusal, STEPS_DELETED } from './acts.js';
 import { expire } from './data.js';
 import { messageOf, open } from './dialog.js';
 import { localTime } from './times.js';
@@ -14,7 +14,7 @@ const RETRY_PAGE = 500;
 const MOST_GROUPS = '1000';
 const TENANTS_NAMED = 3;
 const LETTERS_NAMED = 10;
-const STEPS_DELETED = 'steps_deleted';
+const GONE = 'These dead letters are gone already.';
 const EFFECTS = { Retry: 'They go back into the queue as new jobs.', Delete: 'They are deleted permanently.' };
 
 /** @type {(verb: Verb, n: number, facts: Record<string, string>, act: (panel: Panel) => Promise<string>) => Content} */
@@ -25,42 +25,57 @@ function question(verb, n, facts, act) {
 
 /** @typedef {{ seq?: number, error: { code?: string, message: string } }} Failure */
 
-/** Puts back all dead letters that match, in pieces that each take a moment. @type {(panel: Panel, queue: string, filters: Record<string, string>) => Promise<string>} */
-async function retryAll(panel, queue, filters) {
+/**
+ * Returns what an action has done, or throws what went wrong. After a lost answer, any count would be a guess.
+ * @type {(n: number, done: string, problems: unknown[]) => string}
+ */
+function outcome(n, done, problems) {
+  const lost = problems.find((problem) => problem instanceof NoAnswer);
+  if (lost) throw lost;
+  if (problems.length) throw new Error(`${n ? `${done} Not all: ` : ''}${problems.map(messageOf).join(' ')}`);
+  return n ? done : GONE; // a browser sends a request again if its connection breaks, so that can be the first one's work
+}
+
+/**
+ * Sends retries, and says how far they came. It names the letters that have lost their steps, and offers to restart them.
+ * @type {(panel: Panel, queue: string, run: (retry: (body: object) => Promise<any>) => Promise<void>) => Promise<string>}
+ */
+async function retrying(panel, queue, run) {
   let retried = 0;
   /** @type {Failure[]} */
   const failed = [];
-  for (let next = {}; next;) {
-    const done = await call('POST', `${queue}/dead/retry`, { all: true, max: RETRY_PAGE, ...filters, ...next })
-      .catch((error) => ({ retried: 0, failed: [{ error }] }));
+  const problems = await run(async (body) => {
+    const done = await call('POST', `${queue}/dead/retry`, body).catch((error) => {
+      if (error instanceof Refusal && error.needsRestart) return JSON.parse(error.reply); // if all letters fail alike, the refusal lists them
+      throw error;
+    });
     retried += done.retried;
     failed.push(...done.failed);
-    next = done.next && { from: done.next, until: done.until, failed_until: done.failed_until };
     panel.say(`${count(retried)} put back so far…`);
-  }
-  return retryOutcome(panel, queue, retried, failed);
-}
-
-/** Names the letters that have lost their steps, and offers to restart them. @type {(panel: Panel, queue: string, retried: number, failed: Failure[]) => string} */
-function retryOutcome(panel, queue, retried, failed) {
+    return done;
+  }).then(() => failed.filter(({ error }) => error.code !== STEPS_DELETED).slice(-1).map(({ error }) => error.message), (error) => [error]);
   const seqs = failed.filter(({ error }) => error.code === STEPS_DELETED).map(({ seq }) => Number(seq));
-  const said = outcome(`${plural(retried, 'job')} put back.`, failed.findLast(({ error }) => error.code !== STEPS_DELETED)?.error.message);
-  if (!seqs.length) return said;
-  panel.offer(`Restart ${plural(seqs.length, 'job')} from the beginning`, () => retrySome(panel, queue, seqs, true));
-  const named = seqs.slice(0, LETTERS_NAMED).join(', ') + (seqs.length > LETTERS_NAMED ? ` and ${count(seqs.length - LETTERS_NAMED)} more` : '');
-  return `${said} Skipped, because their steps were deleted to make room and would run again: ${named}.`;
+  if (seqs.length && !(problems[0] instanceof NoAnswer)) {
+    panel.offer(`Restart ${plural(seqs.length, 'job')} from the beginning`, () => retrySome(panel, queue, seqs, true));
+    const named = seqs.slice(0, LETTERS_NAMED).join(', ') + (seqs.length > LETTERS_NAMED ? ` and ${count(seqs.length - LETTERS_NAMED)} more` : '');
+    problems.unshift(`Skipped, because their steps were deleted to make room and would run again: ${named}.`);
+  }
+  return outcome(retried, `${plural(retried, 'job')} put back.`, problems);
 }
 
-/** @type {(done: string, problem?: string) => string} */
-function outcome(done, problem) {
-  return problem ? `${done} Not all: ${problem}` : done;
-}
+/** Puts back all dead letters that match, in pieces that each take a moment. @type {(panel: Panel, queue: string, filters: Record<string, string>) => Promise<string>} */
+const retryAll = (panel, queue, filters) => retrying(panel, queue, async (retry) => {
+  for (let next = {}; next;) {
+    const done = await retry({ all: true, max: RETRY_PAGE, ...filters, ...next });
+    next = done.next && { from: done.next, until: done.until, failed_until: done.failed_until };
+  }
+});
 
 /** Runs deletes that report their progress, and says how far they came. @type {(run: (deleted: (n: number) => void) => Promise<void>) => Promise<string>} */
 async function deleting(run) {
   let total = 0;
-  const problem = await run((n) => { total += n; }).then(() => '', messageOf);
-  return outcome(`${plural(total, 'dead letter')} deleted.`, problem);
+  const problems = await run((n) => { total += n; }).then(() => [], (error) => [error]);
+  return outcome(total, `${plural(total, 'dead letter')} deleted.`, problems);
 }
 
 /** @type {(queue: string, filters: Record<string, string>) => Promise<string>} */
@@ -82,7 +97,7 @@ const summarize = (queue, filters) => call('GET', `${queue}/dead/summary?${new U
 /** @type {(title: string) => Content} */
 function nothingLeft(title) {
   expire();
-  return { title, says: 'These dead letters are gone already.' };
+  return { title, says: GONE };
 }
 
 /**
@@ -126,27 +141,15 @@ export const askToRetryAll = (panel, queue, filter) => panel.load(async () => {
 }, 'Counting…');
 
 /** @type {(panel: Panel, queue: string, seqs: number[], restart?: boolean) => Promise<string>} */
-async function retrySome(panel, queue, seqs, restart = false) {
-  let retried = 0;
-  /** @type {Failure[]} */
-  const failed = [];
-  for (let from = 0; from < seqs.length; from += RETRY_PAGE) {
-    const done = await call('POST', `${queue}/dead/retry`, { seqs: seqs.slice(from, from + RETRY_PAGE), restart }).catch((error) => {
-      // If all letters fail alike, the agent refuses the request, and still lists them.
-      if (error instanceof Refusal && error.reply.includes(`"code":"${STEPS_DELETED}"`)) return JSON.parse(error.reply);
-      throw error;
-    });
-    retried += done.retried;
-    failed.push(...done.failed);
-  }
-  return retryOutcome(panel, queue, retried, failed);
-}
+const retrySome = (panel, queue, seqs, restart = false) => retrying(panel, queue, async (retry) => {
+  for (let from = 0; from < seqs.length; from += RETRY_PAGE) await retry({ seqs: seqs.slice(from, from + RETRY_PAGE), restart });
+});
 
 /** One that cannot be deleted does not keep the others. @type {(queue: string, seqs: number[]) => Promise<string>} */
 const deleteSome = (queue, seqs) => deleting(async (deleted) => {
   const results = await Promise.allSettled(seqs.map((seq) => call('DELETE', `${queue}/dead/${seq}`).then(() => deleted(1))));
-  const failure = results.find((result) => result.status === 'rejected');
-  if (failure) throw failure.reason;
+  const errors = results.flatMap((result) => (result.status === 'rejected' ? [result.reason] : []));
+  if (errors.length) throw errors.find((error) => error instanceof NoAnswer) ?? errors[0];
 });
 
 /** @type {(verb: Verb, queue: string, seqs: number[]) => Panel} */

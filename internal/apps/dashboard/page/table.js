@@ -8,7 +8,7 @@ import { button } from './parts.js';
  * @typedef {object} Column
  * @property {string} name
  * @property {(row: T) => Child | Child[]} cell
- * @property {string} [kind] classes: num, name, wide, act, or minor for a column that phones leave out
+ * @property {string} [kind] classes: num, name, tenant, wide, act, or minor for a column that phones leave out
  * @property {(row: T) => number | string} [sort]
  * @property {{ active: boolean, toggle: () => void }} [ranking] an order that the agent makes, the largest first, of more rows than the table has
  */
@@ -19,9 +19,16 @@ const orders = new Map();
 /** @type {<T>(name: string, value: (row: T) => number, format: (n: number) => string, kind?: string) => Column<T>} */
 export const figure = (name, value, format, kind = '') => ({ name, kind: `num.${kind}`, sort: value, cell: (row) => format(value(row)) });
 
+/** It gets the focus back when the list in its new order has arrived. @type {(name: string, toggle: () => void) => HTMLElement} */
+function rankingButton(name, toggle) {
+  const node = button(name, toggle, 'sort');
+  node.dataset.focus = `rank by ${name}`;
+  return node;
+}
+
 /** Clicks go through the natural order, its reverse, and the agent's order. @type {<T>(id: string, column: Column<T>) => HTMLElement} */
 function head(id, { name, kind = '', sort, ranking }) {
-  if (ranking) return h(`th.${kind}`, { scope: 'col', 'aria-sort': ranking.active ? 'descending' : 'none' }, button(name, ranking.toggle, 'sort'));
+  if (ranking) return h(`th.${kind}`, { scope: 'col', 'aria-sort': ranking.active ? 'descending' : 'none' }, rankingButton(name, ranking.toggle));
   if (!sort) return h(`th.${kind}`, { scope: 'col' }, name);
   const order = orders.get(id);
   const natural = kind === 'name';

@@ -12,11 +12,12 @@ export const localTime = (time) => dates.format(new Date(time));
 export const boundText = (bound) => (/^\d{4}-\d\d-\d\dT/.test(bound) && Date.parse(bound) ? localTime(bound) : bound);
 
 /**
- * Turns a local time into one with a zone. Without a date, it is today. The end of a period includes its whole second, minute or day.
+ * Turns a local time into one with a zone. The end of a period includes its whole second, minute or day.
+ * A time of day is the last such time. But an end is today's, unless yesterday's comes after the start, `since`.
  * Any other text is returned as it is, for the agent to read or refuse.
- * @type {(typed: string, isEnd: boolean) => string}
+ * @type {(typed: string, isEnd: boolean, since?: string) => string}
  */
-export function withZone(typed, isEnd) {
+export function withZone(typed, isEnd, since = '') {
   const parts = LOCAL_TIME.exec(typed.replace(/\s+/g, ' '))?.groups;
   if (!typed || !parts) return typed;
   const today = new Date();
@@ -27,5 +28,7 @@ export function withZone(typed, isEnd) {
   const time = new Date(year, month - 1, day, hour, minute, second);
   // Date turns 30 February into a day in March.
   if (time.getMonth() !== month - 1 || time.getDate() !== day || minute > 59 || second > 59) return typed;
-  return time.toISOString().replace('.000Z', isEnd ? '.999999999Z' : '.000Z');
+  const yesterday = new Date(year, month - 1, day - 1, hour, minute, second);
+  const isYesterday = !named && !parts.iso && time > today && (!isEnd || yesterday > new Date(since));
+  return (isYesterday ? yesterday : time).toISOString().replace('.000Z', isEnd ? '.999999999Z' : '.000Z');
 }

@@ -45,8 +45,9 @@ export interface DeadGroup { id: string; kind: string; error: string; pattern?: 
 export interface DeadSummary { groups: DeadGroup[]; groups_total: number; matched: number }
 
 export interface Kind { kind: string; paused?: boolean; running: number; started: number; ended: number; failure_rate: number; mean_seconds: number; share: number }
+export interface Culprit { kind: string; says: string }
 export interface Queue extends Figures {
-  kinds?: Kind[]; kinds_total?: number; culprit?: { kind: string; says: string; one_tenant?: boolean };
+  kinds?: Kind[]; kinds_total?: number; culprit?: Culprit;
   pause?: Pause; paused_kinds?: (Pause & { kind: string })[];
   name: string; leader?: string; paused?: boolean; share_by?: string; slot_remedies?: string; as_of: string; window_seconds: number;
   in_flight: number; delayed: number; dead: number; levels: Level[]; latest: DeadLetter[] | null;
@@ -63,7 +64,16 @@ export interface Status {
   broker: { connected: boolean; embedded: boolean; url?: string; server?: string; reconnects: number; last_error?: string };
   capsules: Capsule[]; peers: Peer[]; warnings?: string[]; subscriptions?: Subscription[];
 }
-export interface Overview { at: string; status: Status; queues: Queue[]; problem?: string }
+export interface Overview {
+  at: string; status: Status; queues: Queue[]; problem?: string;
+  causes: Record<string, { second_culprit?: Culprit; paused_keys?: (Pause & { key: string })[]; paused_keys_total: number }>;
+  /** The page adds this. */
+  headline: Cause[];
+}
+/** A cause of trouble, which has acted `since` a time in milliseconds. One without a name stands for some `unlisted` tenants. */
+export interface Cause {
+  type: 'capsule' | 'queue' | 'kind' | 'tenant'; queues: string[]; name?: string; unlisted?: number; says?: string; pause?: Pause; since: number; shown: boolean;
+}
 export interface Moment { at: string; waiting: number; in_flight: number; delivered_per_second: number; failed_per_second?: number }
 
 export interface Attempt { attempt: number; started_at?: string; ended_at?: string; agent?: string; error?: string }
@@ -75,6 +85,7 @@ export interface Job extends Payload {
   paused?: string; paused_until?: string; payload_note?: string;
   place?: number; expected_at?: string; at_least?: boolean; steps?: { name: string; at: string; cost?: number; signal?: boolean }[];
   step_log?: { steps: { name: string; at: string; signal?: boolean; timed_out?: boolean }[]; earlier?: number };
+  match?: { before: string; text: string; after: string };
   waiting_for?: { name: string; until: string }[];
 }
 export interface JobPage { jobs: Job[]; next?: string; note?: string; withheld?: boolean; letter_gone?: boolean; unsearched?: number }

@@ -48,3 +48,8 @@ export const visible = (s) => s.replace(/[\p{Cc}\p{Cf}\p{Co}\p{Cn}\u2028\u2029]/
 export const keyName = (key) => (key === '' ? '(unkeyed)' : visible(key));
 /** @type {(s: string, n: number) => string} */
 export const short = (s, n) => { const all = Array.from(s); return all.length > n ? all.slice(0, n - 1).join('') + '…' : s; };
+/** Shortens a name in its middle, because names often differ only at their end. @type {(s: string, n: number) => string} */
+export const abridged = (s, n) => {
+  const all = Array.from(s);
+  return all.length > n ? `${all.slice(0, Math.ceil(n / 2) - 1).join('')}…${all.slice(-Math.floor(n / 2)).join('')}` : s;
+};

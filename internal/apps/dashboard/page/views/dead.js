@@ -4,7 +4,7 @@
 import { findDeadGroups, findDeadLetters, forget } from '../data.js';
 import { h, redraw } from '../dom.js';
 import { go, hereWith, jobLink, queueURL, tenantLink } from '../links.js';
-import { between, button, card, empty, isOperator, isViewer, notice, tab } from '../parts.js';
+import { between, button, card, empty, isOperator, isViewer, nextPage, notice, pager, tab } from '../parts.js';
 import { openDead } from '../payloads.js';
 import { groupError, repairGroup, repairSelection } from '../repairs.js';
 import { figure, table } from '../table.js';
@@ -89,14 +89,16 @@ function checkbox(label, seqs) {
 function selectableLetters(queue, letters, now) {
   const seqs = letters.map((d) => d.seq);
   const chosen = seqs.filter((seq) => selected.has(seq));
+  const buttons = repairButtons((verb) => repairSelection(verb, queue.name, chosen), ' selected');
+  for (const one of buttons) one.toggleAttribute('disabled', chosen.length === 0); // a button that appeared would move the rows
   return [
     h('div.toolbar.act', {},
       h('label', {}, checkbox('Select all on this page', seqs), chosen.length ? `${count(chosen.length)} selected` : 'Select all on this page'),
-      chosen.length > 0 && h('div.choices', {}, ...repairButtons((verb) => repairSelection(verb, queue.name, chosen), ' selected'))),
+      h('div.choices', {}, ...buttons)),
     table('letters', letters, [
       { name: 'Job', kind: 'name', cell: (d) => [checkbox(`Select dead letter ${d.seq}`, [d.seq]), jobLink(d)] },
       ...kindColumn(letters),
-      { name: 'Tenant', cell: (d) => tenantLink(d.queue, d.key) },
+      { name: 'Tenant', kind: 'tenant', cell: (d) => tenantLink(d.queue, d.key) },
       { name: 'Died', cell: (d) => `${between(d.died_at, now)} ago` },
       { name: 'Last error', kind: 'wide', cell: (d) => errorLine(d.last_error || d.reason.replace('_', ' ')) },
       { name: 'Act', kind: 'act', cell: (d) => button('Open', () => openDead(queue, d.seq)) },
@@ -111,9 +113,9 @@ function letterCard(queue, filters, after, now) {
   return card('Dead letters', 'The oldest first.',
     error ? notice(error, 'bad') : !page && empty('Looking…'),
     ...(page?.dead.length ? selectableLetters(queue, page.dead, now) : []),
-    h('nav.chips', { 'aria-label': 'Pages' },
+    pager(
       after && h('a', { href: hereWith({ after: '' }) }, 'First page'),
-      page?.next && h('a', { href: hereWith({ after: page.next }), rel: 'next' }, 'Next page')));
+      page?.next && nextPage(hereWith({ after: page.next }))));
 }
 
 /** Errors are the app's data, so only operators and viewers get the groups. @type {(queue: Queue, query: Record<string, string>, now: string) => Child[]} */

@@ -1,8 +1,8 @@
 // One job: what happened to it, and why does it still wait?
 /** @import { Child, Job, JobPage, Overview, Queue, View } from '../types.js' */
-import { call, NoAnswer, retryOne } from '../acts.js';
+import { call, NoAnswer, Refusal, retryOne } from '../acts.js';
 import { findJobs, findKeptPayload, FRESH } from '../data.js';
-import { open, Panel } from '../dialog.js';
+import { isOpen, open, Panel } from '../dialog.js';
 import { h } from '../dom.js';
 import { go, jobName, jobURL, kindLink, queueLink, queueURL, tenantLink } from '../links.js';
 import { block, button, card, empty, facts, heading, isOperator, isViewer, levelName, notice } from '../parts.js';
@@ -18,22 +18,30 @@ const STEP_TIMES = 'A step is shown at its end, and a sleep at its start.'; // a
 /** The actions that are under way, by their titles. A second click on one does nothing. @type {Set<string>} */
 const acting = new Set();
 
-/** A button that acts without a dialog. A notice shows its state. @type {(label: string, job: Job, act: (job: Job) => Promise<void>, classes: string) => HTMLElement} */
+/** A button that acts without a dialog. A notice shows its state. @type {(label: string, job: Job, act: (job: Job, panel: Panel) => Promise<void>, classes: string) => HTMLElement} */
 const action = (label, job, act, classes) => button(label, async () => {
   const title = `${label.replace('…', '')}: job ${jobName(job)} of ${job.queue}`;
   const name = `${title} ${job.seq ?? job.delayed}`;
   if (acting.has(name)) return;
   acting.add(name);
-  await new Panel({ title }).run(() => act(job));
+  await new Panel({ title }).run((_, panel) => act(job, panel));
   acting.delete(name);
 }, classes);
 
-/** A retried dead letter is a new job, so the page follows it, unless the user has moved on. @type {(job: Job) => Promise<void>} */
-async function retry({ queue, seq }) {
+/** A retried dead letter is a new job, so the page follows it, unless the user has moved on. @type {(job: Job, restart: boolean) => Promise<void>} */
+async function putBack({ queue, seq }, restart) {
   const page = location.href;
-  const next = await retryOne(queue, seq);
+  const next = await retryOne(queue, seq, restart);
   if (location.href === page) go(next ? jobURL(queue, next) : `${queueURL(queue)}/jobs`);
 }
+
+/** Offers a restart if the job has lost its steps. @type {(job: Job, panel: Panel) => Promise<void>} */
+const retry = (job, panel) => putBack(job, false).catch((error) => {
+  if (!(error instanceof Refusal && error.needsRestart)) throw error;
+  panel.offer('Restart from the beginning', () => putBack(job, true).then(() => 'It is back in the queue.'));
+  if (isOperator() && !isOpen()) panel.show();
+  throw new Error('Its steps were deleted to make room, so they would run again.');
+});
 
 /**
  * Copies a job. A token marks the copy. The tab keeps that token until it learns the outcome, so a second try finds the first copy.
@@ -132,7 +140,7 @@ function actions(queue, job, page) {
   const payload = button('Payload…', () => showPayload(job));
   if (!hasEnded(job)) return [hint, payload, canWake(job) && action('Run now', job, wake, 'act.primary'), action('Cancel…', job, cancel, 'act.danger')];
   if (job.state === 'done') return doneActions(job, payload);
-  if (job.state !== 'dead' && !job.reason) return [];
+  if (job.state !== 'dead' && !job.reason) return [h('span.hint', {}, `It cannot run again, because ${job.state} jobs keep no payload. The app has to publish it again.`)];
   return [hint, button('Payload…', () => openDead(queue, job.seq ?? 0)), action('Retry', job, retry, 'act.primary')];
 }
 

@@ -4,7 +4,7 @@
 import { findJobs, FRESH } from '../data.js';
 import { h } from '../dom.js';
 import { go, hereWith, jobLink, kindLink, queueLink, tenantLink } from '../links.js';
-import { badge, between, card, delayedRetries, duration, empty, notice, tab } from '../parts.js';
+import { badge, between, card, delayedRetries, duration, empty, nextPage, notice, pager, tab } from '../parts.js';
 import { table } from '../table.js';
 import { short, visible } from '../words.js';
 import { periodChoices } from './period.js';
@@ -30,6 +30,9 @@ export const stateBadges = (job) => [stateBadge(job), job.retry && badge('retry'
 /** @type {(error: string) => string} */
 export const errorLine = (error) => short(visible(error.trim().split(/\r?\n/)[0]), 120);
 
+/** @type {(text: string) => string} */
+const inLine = (text) => visible(text.replace(/[\t\r\n]+/g, ' '));
+
 /** The column of kinds, if any row has one. @type {<T extends Pick<Job, 'queue' | 'kind'>>(rows: T[]) => Column<T>[]} */
 export const kindColumn = (rows) => (rows.some((row) => row.kind)
   ? [{ name: 'Kind', kind: 'wide', cell: (row) => (row.kind ? kindLink(row.queue, row.kind) : '–') }]
@@ -51,13 +54,19 @@ const endColumns = (jobs, now, ranking) => (jobs.some((job) => job.ended_at)
   ? [{ name: 'Ended', kind: 'minor', cell: (job) => (job.ended_at ? `${between(job.ended_at, now)} ago` : '–') }, { name: 'Ran', cell: runTime, ranking }]
   : []);
 
-/** @type {(jobs: Job[], now: string, options?: { id?: string, ranking?: Column<Job>['ranking'] }) => HTMLElement} */
-export const jobTable = (jobs, now, { id = 'jobs', ranking } = {}) => table(id, jobs, [
+/** The column of the text around the match, in the results of a search in payloads. @type {(jobs: Job[]) => Column<Job>[]} */
+const matchColumn = (jobs) => (jobs.some((job) => job.match)
+  ? [{ name: 'Match', kind: 'wide.match', cell: ({ match }) => match && h('code', {}, inLine(match.before), h('mark', {}, inLine(match.text)), inLine(match.after)) }]
+  : []);
+
+/** A phone shows the queue only if the jobs can be `ofAnyQueue`. @type {(jobs: Job[], now: string, options?: { id?: string, ofAnyQueue?: boolean, ranking?: Column<Job>['ranking'] }) => HTMLElement} */
+export const jobTable = (jobs, now, { id = 'jobs', ofAnyQueue, ranking } = {}) => table(id, jobs, [
   { name: 'Job', kind: 'name', cell: jobLink },
+  ...matchColumn(jobs),
   ...kindColumn(jobs),
   { name: 'State', cell: stateBadges },
-  { name: 'Queue', kind: 'minor', cell: (job) => queueLink(job.queue) },
-  { name: 'Tenant', cell: (job) => tenantLink(job.queue, job.key) },
+  { name: 'Queue', kind: ofAnyQueue ? '' : 'minor', cell: (job) => queueLink(job.queue) },
+  { name: 'Tenant', kind: 'tenant', cell: (job) => tenantLink(job.queue, job.key) },
   { name: 'Published', cell: (job) => (job.enqueued_at ? `${between(job.enqueued_at, now)} ago` : '–') },
   ...dueColumn(jobs, now),
   ...endColumns(jobs, now, ranking),
@@ -76,8 +85,7 @@ function unfinished(query, now) {
   return [
     error && notice(error, 'bad'),
     jobs.length > 0 ? jobTable(jobs, now) : !error && empty(complete ? 'No job is running or waiting.' : 'Looking…'),
-    h('nav.chips', { 'aria-label': 'Pages' }, ...longer.map(({ state, value }) => (
-      h('a', { href: hereWith({ state, after: value?.next ?? '' }), rel: 'next' }, longer.length > 1 ? `More ${state} jobs` : 'Next page')))),
+    pager(...longer.map(({ state, value }) => nextPage(hereWith({ state, after: value?.next ?? '' }), longer.length > 1 ? `More ${state} jobs` : undefined))),
   ];
 }
 
@@ -93,9 +101,9 @@ function onePage(query, now) {
     error ? notice(error, 'bad') : !page && empty('Looking…'),
     page && (page.jobs.length ? jobTable(page.jobs, now, { ranking }) : empty(page.note ? `No jobs; ${page.note}.` : 'No jobs.')),
     page?.note && page.jobs.length > 0 && h('p.hint', {}, `Note: ${page.note}.`),
-    h('nav.chips', { 'aria-label': 'Pages' },
+    pager(
       query.after && h('a', { href: hereWith({ after: '' }) }, 'First page'),
-      page?.next && h('a', { href: hereWith({ state: query.state, after: page.next }), rel: 'next' }, 'Next page')),
+      page?.next && nextPage(hereWith({ state: query.state, after: page.next }))),
   ];
 }
 

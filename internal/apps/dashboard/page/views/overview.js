@@ -3,17 +3,16 @@
 import { h } from '../dom.js';
 import { jobLink, queueLink, queueURL, tenantLink } from '../links.js';
 import {
-  between, button, card, delayed, donePerSecond, failingNotice, failureRate, oldest, pausedColumn, queueBadges, retryingColumn,
+  between, button, card, delayed, donePerSecond, failureRate, oldest, pausedColumn, queueBadges, retryingColumn,
   runningTime, tiles,
 } from '../parts.js';
 import { openDead } from '../payloads.js';
 import { figure, table } from '../table.js';
 import { count, rate, span } from '../words.js';
-import { verdicts } from './diagnosis.js';
+import { headline } from './diagnosis.js';
 import { errorLine, kindColumn } from './jobs.js';
 
 const DEAD_SHOWN = 8;
-const VERDICTS_SHOWN = 3;
 
 /** @type {(overview: Overview) => HTMLElement} */
 const queueTable = ({ queues, at }) => table('queues', queues, [
@@ -40,7 +39,7 @@ function deadLetters({ queues, at }) {
     { name: 'Job', kind: 'name', cell: jobLink },
     ...kindColumn(latest),
     { name: 'Queue', cell: (d) => queueLink(d.queue) },
-    { name: 'Tenant', cell: (d) => tenantLink(d.queue, d.key) },
+    { name: 'Tenant', kind: 'tenant', cell: (d) => tenantLink(d.queue, d.key) },
     { name: 'Died', cell: (d) => `${between(d.died_at, at)} ago` },
     { name: 'Last error', kind: 'wide', cell: (d) => errorLine(d.last_error || d.reason.replace('_', ' ')) },
     { name: 'Act', kind: 'act', cell: (d) => button('Open', () => openDead(d.owner, d.seq)) },
@@ -56,8 +55,7 @@ export function overviewView(overview) {
     title: 'Overview',
     body: [
       h('div.heading', {}, h('h1', {}, 'Overview')),
-      failingNotice(overview.status),
-      ...queues.flatMap((q) => verdicts(q, () => ['In ', queueLink(q.name), ', '])).slice(0, VERDICTS_SHOWN),
+      ...headline(overview),
       tiles({
         Waiting: count(sum((q) => q.waiting)),
         Running: count(sum((q) => q.in_flight)),

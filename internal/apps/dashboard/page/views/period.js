@@ -8,7 +8,7 @@ import { visible } from '../words.js';
 
 /** The agent checks the period before the page shows it. @type {(query: Record<string, string>, bound: string, typed: string) => Promise<string>} */
 async function checkedBound({ queue, since, until }, bound, typed) {
-  const time = withZone(typed, bound === 'until');
+  const time = withZone(typed, bound === 'until', since);
   if (!time) return '';
   const { error } = await findJobsOnce({ queue, ...(since && { since }), ...(until && { until }), [bound]: time });
   if (error?.startsWith(`${bound}=`)) throw new Error(`Use a time such as ${localTime(Date.now())} or 2027-01-04T09:00:00Z, or a duration such as 2h.`);

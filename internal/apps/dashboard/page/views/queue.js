@@ -4,14 +4,14 @@ import { changeQueue } from '../acts.js';
 import { h } from '../dom.js';
 import { queueURL } from '../links.js';
 import {
-  badge, button, card, delayed, facts, failingNotice, failureRate, heading, levelName, notice, oldest, outcomes, pausedColumn, pausedTile,
-  pauseNotice, queueBadges, retryingColumn, retryingFigure, runningTime, tab, tiles,
+  badge, button, card, delayed, facts, failureRate, heading, levelName, notice, oldest, outcomes, pausedColumn, pausedTile,
+  queueBadges, retryingColumn, retryingFigure, runningTime, tab, tiles,
 } from '../parts.js';
 import { figure, table } from '../table.js';
 import { hourCharts, shareChart, waitChart } from '../trends.js';
 import { count, plural, rate, span } from '../words.js';
 import { deadLetterCards } from './dead.js';
-import { pausedKindNotices, verdicts } from './diagnosis.js';
+import { headline, pauses } from './diagnosis.js';
 import { jobList } from './jobs.js';
 import { kindTable } from './kinds.js';
 import { ownSchedulesCard } from './schedules.js';
@@ -24,11 +24,9 @@ const FEW_LEVELS = 8; // of more, only those in use are listed
 const gist = (warning) => warning.replace(/\d+ %/g, '');
 
 /** @type {(overview: Overview, queue: Queue) => Child[]} */
-const queueNotices = ({ status, at }, queue) => [
-  pauseNotice('The queue', queue.pause, at),
-  ...pausedKindNotices(queue, at),
+const queueNotices = ({ status }, queue) => [
   ...(queue.warnings ?? []).filter((warning) => !status.warnings?.map(gist).includes(gist(warning))).map((warning) => notice(warning)),
-  ...queue.held_back.filter((limit) => !limit.kind).slice(0, LIMITS_SHOWN).map((limit) => notice(limit.says)),
+  ...queue.held_back.filter((limit) => limit.because !== 'paused').slice(0, LIMITS_SHOWN).map((limit) => notice(limit.says)),
 ];
 
 /** @type {(queue: Queue, badges: Child[]) => Child[]} */
@@ -74,7 +72,7 @@ function eventCard({ status }, queue) {
 export const queueView = (overview, queue) => ({
   title: queue.name,
   body: [
-    ...top(overview, queue, failingNotice(overview.status, queue.name), ...verdicts(queue)),
+    ...top(overview, queue, ...headline(overview, queue)),
     tiles({
       Waiting: count(queue.waiting),
       Running: count(queue.in_flight),
@@ -99,7 +97,7 @@ export const queueView = (overview, queue) => ({
 });
 
 /** @type {(overview: Overview, queue: Queue, query: Record<string, string>) => View} */
-export const queueJobsView = (overview, queue, query) => ({ title: `Jobs of ${queue.name}`, body: [...top(overview, queue), jobList(queue, query, overview.at)] });
+export const queueJobsView = (overview, queue, query) => ({ title: `Jobs of ${queue.name}`, body: [...top(overview, queue, ...pauses(overview, queue)), jobList(queue, query, overview.at)] });
 
 /**
  * Whatever comes and goes floats over this page. Otherwise another row's Retry or Delete button could move under the pointer.
@@ -108,5 +106,5 @@ export const queueJobsView = (overview, queue, query) => ({ title: `Jobs of ${qu
 export const queueDeadView = (overview, queue, query) => ({
   title: `Dead letters of ${queue.name}`,
   body: [...titleAndTabs(queue, []), ...deadLetterCards(queue, query, overview.at)],
-  floating: [h('div.choices', {}, ...queueBadges(queue, overview.at)), ...queueNotices(overview, queue)],
+  floating: [h('div.choices', {}, ...queueBadges(queue, overview.at)), ...pauses(overview, queue), ...queueNotices(overview, queue)],
 });

@@ -1,6 +1,6 @@
 // Search tries a text as an id, as a tenant, as a sequence and as a schedule, in every queue. For an operator, it also looks in payloads.
 /** @import { Overview, Queue, View } from '../types.js' */
-import { FRESH, searchJobs, searchSchedules } from '../data.js';
+import { searchJobs, searchSchedules, searchTenants } from '../data.js';
 import { h } from '../dom.js';
 import { queueLink, queueURL, tenantLink } from '../links.js';
 import { card, empty, heading, isOperator, notice } from '../parts.js';
@@ -11,20 +11,17 @@ import { jobTable } from './jobs.js';
 import { schedulesCard } from './schedules.js';
 
 /** @param {Queue} queue @param {string} text */
-function searchQueue({ name: queue, tenants }, text) {
+function searchQueue({ name: queue }, text) {
   const seq = /^#?(\d{1,18})$/.exec(text)?.[1];
-  const byId = searchJobs({ queue, id: text }, FRESH.slow);
-  const bySeq = seq ? searchJobs({ queue, seq }, FRESH.slow) : undefined;
-  const keys = tenants.map((tenant) => tenant.key).filter((key) => key.toLowerCase().includes(text.toLowerCase()));
-  // Listing a tenant's jobs costs the leader more than an id does, so it happens once.
-  const byKey = keys.includes(text) ? undefined : searchJobs({ queue, key: text }, Infinity);
-  if (byKey?.value?.jobs.length) keys.unshift(text);
+  const byId = searchJobs({ queue, id: text });
+  const bySeq = seq ? searchJobs({ queue, seq }) : undefined;
+  const keys = searchTenants(queue, text);
   const schedules = searchSchedules(queue, text);
   return {
     schedules: schedules.value ?? { schedules: [] },
-    answers: [byId, bySeq, byKey, schedules].filter((answer) => answer !== undefined),
+    answers: [byId, bySeq, keys, schedules].filter((answer) => answer !== undefined),
     jobs: [...(byId.value?.jobs ?? []), ...(bySeq?.value?.jobs ?? []).filter((job) => job.id !== text)],
-    tenants: keys.sort().map((key) => ({ queue, key })),
+    tenants: (keys.value ?? []).map((key) => ({ queue, key })),
     more: byId.value?.next && h('p', {}, h('a', { href: `${queueURL(queue)}/jobs?${new URLSearchParams({ id: text })}` }, `All jobs with this id in ${queue}`)),
     note: byId.value?.note && empty(`In ${queue}, ${byId.value.note}.`),
   };
@@ -49,7 +46,7 @@ export function searchView({ queues, at }, typed, fromBox) {
     body: [
       heading([], `Results for “${visible(text)}”`),
       ...[...new Set(answers.map((answer) => answer.error))].map((error) => error && notice(error, 'bad')),
-      jobs.length > 0 && card('Jobs', '', jobTable(jobs, at), ...results.map((result) => result.more)),
+      jobs.length > 0 && card('Jobs', '', jobTable(jobs, at, { ofAnyQueue: true }), ...results.map((result) => result.more)),
       tenants.length > 0 && card('Tenants', '', table('matches', tenants, [
         { name: 'Tenant', kind: 'name', cell: (t) => tenantLink(t.queue, t.key) },
         { name: 'Queue', cell: (t) => queueLink(t.queue) },

@@ -124,14 +124,16 @@ function earlierStep({ queue, retry_of: seq, retry_error: error }) {
     h('p.hint', {}, h('a', { href: jobURL(queue, seq) }, 'Show the earlier job')), error && block(error, 'bad'));
 }
 
+/** @type {(attempts: number) => Child} */
+const gap = (attempts) => attempts > 0 && step('', `${plural(attempts, 'attempt')}, not kept`);
+
 /** @type {(job: Job, now: string) => HTMLElement} */
 export function timeline(job, now) {
-  const missing = (job.attempts[0]?.attempt ?? job.attempt + 1) - 1;
   const took = job.enqueued_at && job.ended_at && h('p.hint', {}, `${duration(job.enqueued_at, job.ended_at)} after it was published`);
   return h('ol.timeline', {},
     job.retry && earlierStep(job),
     step('', 'Published', job.enqueued_at),
-    missing > 0 && step('', `${plural(missing, 'earlier attempt')}, not kept`),
-    ...job.attempts.map((attempt) => attemptStep(attempt, job, now)),
+    job.attempts.length === 0 && gap(job.attempt),
+    ...job.attempts.flatMap((attempt, i) => [gap(attempt.attempt - (job.attempts[i - 1]?.attempt ?? 0) - 1), attemptStep(attempt, job, now)]),
     hasEnded(job) ? step(TONES[job.state] ?? '', job.state, job.ended_at, took) : job.next_at && step('warn', 'Due', job.next_at));
 }
