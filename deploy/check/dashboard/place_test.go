@@ -43,8 +43,8 @@ func TestTheFocusIsNeverUnderTheHeader(t *testing.T) {
 
 func TestTheSlashSelectsTheOldSearch(t *testing.T) {
 	b := operate(defaultAgent(t), "/search?q=old")
-	b.text(`document.getElementById('view').focus(); ''`)
-	if err := chromedp.Do(b.ctx, chromedp.KeyEvent("/new")); err != nil {
+	b.text(`document.body.dispatchEvent(new KeyboardEvent('keydown', { key: '/', bubbles: true })); ''`) // chromedp would also type the slash
+	if err := chromedp.Do(b.ctx, chromedp.KeyEvent("new")); err != nil {
 		t.Fatal(err)
 	}
 	b.equals(`document.getElementById('search').value`, "new")
