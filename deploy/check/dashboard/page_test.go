@@ -43,7 +43,7 @@ func TestNoisyNeighbour(t *testing.T) {
 		};
 		return '';
 	})()`)
-	a.publish("orders", "flood", 1, 3000)
+	a.publish("orders", "flood", 1, 7000) // it must outlast the five seconds that the headline waits
 	stored := time.Now().UnixMilli()
 	b.until("the noisy neighbour", noisy)
 	if n := evaluate[int](b, fmt.Sprintf("before.filter((at) => at > %d).length", stored)); n > 1 {
