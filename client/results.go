@@ -27,6 +27,9 @@ func (w *worker) finishJob(j *job) {
 	j.running = false
 	w.running--
 	w.lastEnd = time.Now()
+	if j.unstarted {
+		w.remaining++
+	}
 	if j.session == w.session {
 		w.runningInSession--
 	}

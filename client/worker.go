@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/internal/base/workhook"
 )
 
 const (
@@ -59,6 +60,7 @@ type job struct {
 	result       api.Settlement // written by the handler's goroutine before it sends the job to returned
 	panicked     bool           // the handler has panicked; written with result
 	putOff       bool           // the failure uses no attempt, because of the queue's unknown_kind_grace; written with result
+	unstarted    bool           // a supervised handler has not begun the job; written with result
 	backoff      time.Duration  // the delay before the result is sent again
 	sendAlone    bool           // the agent refused a batch with this result, so it is sent alone
 
@@ -84,6 +86,10 @@ type worker struct {
 	handlerCtx   context.Context // the parent of the handlers' contexts
 	pullCtx      context.Context // ends when the worker stops pulling
 	stopCtx      context.Context // ends when the worker is told to stop or fails, but not when it reaches its Limit
+
+	supervisor workhook.Supervisor // nil in all workers but that of "fairlead work --url"
+	allowedCtx context.Context     // ends with pullCtx, or when the supervisor forbids pulls
+	hangUp     context.CancelFunc  // ends allowedCtx
 
 	inbox    chan func()   // callbacks from requests, timers and the session; read by run
 	returned chan *job     // jobs whose handlers have returned; read by run
@@ -131,6 +137,7 @@ func newWorker(ctx context.Context, c *Client, capsule string, concurrency int, 
 		client: c, capsule: capsule, concurrency: concurrency, handler: handler, remaining: math.MaxInt, log: slog.Default(),
 		handlerCtx: context.WithoutCancel(WithDelivery(ctx, "")), abandonAfter: defaultAbandonAfter, abandoned: map[*job]bool{}, earlyRevocations: map[string]string{},
 		summaries:  map[putOffKind]*summary{},
+		supervisor: workhook.SupervisorOf(ctx),
 		maxPerPull: min(max((concurrency-1)/pullShares+1, minPull), maxPull),
 		nextCall:   make(chan func() func()),
 		inbox:      make(chan func()), returned: make(chan *job, min(concurrency, maxPull)), done: make(chan struct{}), held: map[string]*job{},
@@ -184,6 +191,7 @@ func (w *worker) run(ctx context.Context) error {
 	defer stop()
 	defer w.endSummaries()
 	w.calls.Go(func() { w.keepSession(requests) })
+	w.startSupervisor(requests)
 
 	var giveUp <-chan time.Time
 	var unsettled int // the number of unsettled jobs when giveUp was set
@@ -194,7 +202,7 @@ func (w *worker) run(ctx context.Context) error {
 		timer.Reset(w.step(pulls, requests, time.Now()))
 		if w.err != nil {
 			pauseJobs() // this ends pullCtx too
-		} else if w.remaining == 0 {
+		} else if w.hasReachedLimit() {
 			stop()
 		}
 		if w.stopping && w.running == len(w.abandoned) {
@@ -243,7 +251,7 @@ func (w *worker) step(pulls, ctx context.Context, now time.Time) time.Duration {
 	if w.running == 0 {
 		lingerUntil = now
 	}
-	for !w.stopping && w.session != nil && !w.empty.checking && due(w.pullAt) {
+	for w.allowedCtx.Err() == nil && w.session != nil && !w.empty.checking && due(w.pullAt) {
 		free := min(w.concurrency-w.running, w.remaining) - w.requested
 		another := free >= max(w.maxPerPull, minPull) && w.pullsInFlight < maxPulls && !w.untilEmpty
 		inSequence := w.pullsInFlight == 0 || w.mayOverlap(free)
@@ -266,7 +274,7 @@ func (w *worker) step(pulls, ctx context.Context, now time.Time) time.Duration {
 // pull starts a request for n jobs, which also carries the pending results. When the response arrives, the event loop
 // starts the handlers.
 func (w *worker) pull(ctx context.Context, n int, numbered bool) {
-	jobs, session, slots := w.takePending(), w.session, w.slots()
+	jobs, session, slots, allowed := w.takePending(), w.session, w.slots(), w.allowedCtx
 	w.pullsInFlight++
 	w.requested += n
 	r := PullRequest{Capsule: w.capsule, Max: n, Lease: w.lease, Session: session.ID, Slots: min(slots, api.MaxSlots), Settle: settlementsOf(jobs)}
@@ -287,19 +295,19 @@ func (w *worker) pull(ctx context.Context, n int, numbered bool) {
 		place = w.sequence.add()
 	}
 	w.request(func() func() {
-		got, overlap, err := w.client.pullUntil(ctx, w.pullCtx, r, place.number)
+		got, overlap, err := w.client.pullUntil(ctx, allowed, r, place.number)
 		handle := func() {
 			w.pullsInFlight--
 			w.requested -= n
 			if err != nil {
-				w.handlePullError(err, n, jobs, session)
+				w.handlePullError(allowed, err, n, jobs, session)
 				return
 			}
 			w.recordAgentResult(nil)
 			w.handleSettleResults(jobs, got.SettleFailed)
 			w.warnOfCapsuleLimit(got, slots)
 			w.startHandlers(got.Deliveries, session)
-			w.updateEmptiness(got, idle)
+			w.updateEmptiness(got, idle && allowed.Err() == nil)
 		}
 		if !numbered {
 			return handle
@@ -326,10 +334,11 @@ func (w *worker) updateEmptiness(got *PullResult, idle bool) {
 	}
 }
 
-// handlePullError handles the failure of a pull for n jobs, which has carried the results of these jobs.
-func (w *worker) handlePullError(err error, n int, jobs []*job, session *Session) {
+// handlePullError handles the failure of a pull for n jobs, which has carried the results of these jobs. The pull was to
+// hang up at the end of allowed.
+func (w *worker) handlePullError(allowed context.Context, err error, n int, jobs []*job, session *Session) {
 	w.empty = emptiness{}
-	if w.pullCtx.Err() != nil { // the agent refuses a pull after a hang-up, whatever results it carries
+	if allowed.Err() != nil { // the agent refuses a pull after a hang-up, whatever results it carries
 		w.retryResults(jobs)
 		return
 	}
@@ -430,7 +439,11 @@ func (w *worker) handle(j *job) {
 	j.steps.agent = stepAgent{client: w.client, token: j.Token, held: j.ctx}
 	j.steps.stopping, j.steps.askAt, j.steps.timeoutAt = w.stopCtx, j.GiveWayAt, j.TimeoutAt
 	m.report, m.steps = &j.report, &j.steps
-	err = w.handler(context.WithValue(j.ctx, deliveryKey{}, &j.named), m)
+	if ctx := context.WithValue(j.ctx, deliveryKey{}, &j.named); w.supervisor == nil {
+		err = w.handler(ctx, m)
+	} else {
+		err = w.callSupervised(ctx, j, m)
+	}
 	runtime.KeepAlive(j) // a stack trace shows only live arguments reliably; see stackDump.find
 }
 

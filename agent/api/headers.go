@@ -46,6 +46,13 @@ const (
 	HeaderLimited = "Fairlead-Limited"
 )
 
+// HeaderEncoding, with the value [EncodingPercent], says that users' text in the other headers is percent-encoded UTF-8.
+// That is the id, the kind, the plan, the priority, the application headers and From. A tenant and a lock always are.
+const (
+	HeaderEncoding  = "Fairlead-Encoding"
+	EncodingPercent = "percent"
+)
+
 // Limits for a job's lock.
 const (
 	MaxLock      = 256 // the length of its name, in bytes

@@ -2,6 +2,7 @@ package command
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"math"
 	"syscall"
@@ -21,11 +22,16 @@ const killTimeout = 3 * time.Second
 // such as npm forward a signal that the whole process group has already received.
 const workDuplicateSignalWindow = 500 * time.Millisecond
 
-func (a *app) workCommand() *cobra.Command {
-	command := &cobra.Command{
-		Use:   "work CAPSULE [--concurrency N] -- COMMAND [ARGUMENT...]",
-		Short: "Run a command for each job",
-		Long: `Run COMMAND for each job, with the job's payload on stdin. CAPSULE is the name of a capsule, which
+// secretVariable holds the secret that "fairlead work --url" shares with its app.
+const secretVariable = "FAIRLEAD_SECRET"
+
+// jobRunner is a way to run jobs: as commands, or as HTTP requests.
+type jobRunner interface {
+	Work(ctx context.Context, c *client.Client, capsule string, concurrency int, options ...client.Option) error
+	Summary() worker.Summary
+}
+
+const workHelp = `Run COMMAND for each job, with the job's payload on stdin. CAPSULE is the name of a capsule, which
 is a list of queues to take jobs from. Exit code 0 acknowledges the job. Any other code fails the
 attempt, and the job is retried later. The job's error message then contains the exit code and the
 last line of stderr. If a stack trace comes before that line, the message includes the stack trace
@@ -62,33 +68,59 @@ follows 10 seconds later.
 
 When the worker receives SIGTERM or SIGINT, it waits for the running commands to finish and then
 exits. A second signal kills the commands, and their jobs return to the queue at once. If the agent
-goes down, the worker reconnects.`,
+goes down, the worker reconnects.
+
+With --url, the worker runs no command. It posts each job to your app's HTTP handler, with the
+payload as the body and the metadata in Fairlead-* headers. Your text in those is percent-encoded.
+The handler must compare the header Fairlead-Secret with its own copy of the secret. It answers
+with one of these values in the header Fairlead-Result:
+
+  done             with a 2xx status, the job is done, and the body is its output
+  fail             fail the attempt, with the status and the start of the body as the error
+  reject           send the job to the dead letters
+  snooze 30s       run the job again later without using an attempt; "key" or "queue" can follow
+
+Any other answer fails the attempt. The header Fairlead-Cost sets the job's actual cost.
+
+The worker takes jobs only while the handler answers its pings with "done". A ping is a POST of {}
+with "Fairlead-Kind: fairlead.ping". When a job is cancelled or reaches its time limit, its request
+stays open until the app answers, for at most one more lease.`
+
+func (a *app) workCommand() *cobra.Command {
+	command := &cobra.Command{
+		Use:   "work CAPSULE [--concurrency N] (--url URL | -- COMMAND [ARGUMENT...])",
+		Short: "Run a command for each job, or post it to your app",
+		Long:  workHelp,
 		Example: `  fairlead work default -- ./handler
   fairlead work default --concurrency 4 -- sh -c 'cat > "out/$FAIRLEAD_SEQ"'
-  fairlead work default --exit-when-empty -- ./handler      # for scripts`,
+  fairlead work default --exit-when-empty -- ./handler      # for scripts
+  fairlead work default --concurrency 8 --url http://127.0.0.1:8080/jobs --secret-file secret`,
 	}
 	flags := command.Flags()
-	concurrency := addNumberFlag(command, "concurrency", 1, 500, "how many commands run at once, at most 500")
+	concurrency := addNumberFlag(command, "concurrency", 1, 500, "how many jobs run at once, at most 500")
 	var lease time.Duration
 	addDurationFlag(command, &lease, "lease", time.Second, "the length of each job's lease (default: the capsule's lease setting)")
 	untilEmpty := flags.Bool("exit-when-empty", false, "exit when no job is due or running; wait for rate limits, but not for paused queues, jobs of the future, or a plan that allows no start within 90s")
 	limit := addNumberFlag(command, "max-messages", math.MaxInt, math.MaxInt, "exit after this many jobs")
+	address := flags.String("url", "", "post each job to this HTTP handler; for a Unix socket, write unix:///run/app/jobs.sock:/jobs")
+	secretFile := flags.String("secret-file", "", "with --url, the file with the secret, which has at least 16 of A-Z a-z 0-9 _ - (default: the secret in $"+secretVariable+")")
 	command.RunE = a.addSocketFlag(command).withClient(func(ctx context.Context, c *client.Client, args []string) error {
-		dash := command.ArgsLenAtDash()
-		switch {
-		case dash < 0 || len(args) == dash:
-			return usagef(`the command to run is missing: put it after "--", as in: fairlead work default -- ./handler`)
-		case dash != 1:
-			return usagef("name one CAPSULE before --")
+		if err := checkWorkArguments(command, args); err != nil {
+			return err
 		}
 		options := []client.Option{client.Lease(lease), client.Limit(*limit), client.Logger(slog.New(slog.NewTextHandler(a.stderr, nil)))}
-		options = append(options, client.AbandonAfter(worker.AbandonAfter))
 		if *untilEmpty {
 			options = append(options, client.UntilEmpty())
 		}
 		killed, kill := context.WithCancel(context.WithoutCancel(ctx))
 		defer kill()
-		runner, err := worker.New(killed, args[1:], a.stdout, a.stderr)
+		var runner jobRunner
+		var err error
+		if flags.Changed("url") {
+			runner, err = a.newPoster(killed, *address, *secretFile)
+		} else {
+			runner, err = worker.New(killed, args[1:], a.stdout, a.stderr)
+		}
 		if err != nil {
 			return usageError(err)
 		}
@@ -96,15 +128,50 @@ goes down, the worker reconnects.`,
 			return err // fail now, because Work would wait for an agent to appear
 		}
 		return a.work(ctx, runner, kill, func(ctx context.Context) error {
-			return c.Work(ctx, args[0], *concurrency, runner.Handle, options...)
+			return runner.Work(ctx, c, args[0], *concurrency, options...)
 		})
 	})
 	return command
 }
 
+// checkWorkArguments returns a usage error unless "fairlead work" has one capsule, and either a command or a URL.
+func checkWorkArguments(command *cobra.Command, args []string) error {
+	dash, posts := command.ArgsLenAtDash(), command.Flags().Changed("url")
+	switch {
+	case posts && (dash >= 0 || len(args) != 1):
+		return usagef("with --url, name one CAPSULE and no command")
+	case posts:
+	case command.Flags().Changed("secret-file"):
+		return usagef("--secret-file needs --url")
+	case dash < 0 || len(args) == dash:
+		return usagef(`the command to run is missing: put it after "--", as in: fairlead work default -- ./handler. To post the jobs to your app, use --url`)
+	case dash != 1:
+		return usagef("name one CAPSULE before --")
+	}
+	return nil
+}
+
+// newPoster returns the runner for --url. Its secret comes from secretFile or, if that is empty, from the environment.
+func (a *app) newPoster(killed context.Context, address, secretFile string) (*worker.Poster, error) {
+	var secret worker.Secret
+	var err error
+	switch text, _ := a.lookup(secretVariable); {
+	case secretFile != "":
+		secret, err = worker.ReadSecret(secretFile)
+	case text != "":
+		secret, err = worker.ParseSecret(secretVariable, text)
+	default:
+		err = errors.New(`--url needs a secret, because others can usually reach the app too: make one with "openssl rand -hex 16", and set ` + secretVariable + " or --secret-file")
+	}
+	if err != nil {
+		return nil, err
+	}
+	return worker.NewPoster(killed, address, secret, a.stderr)
+}
+
 // work calls run, and prints runner's summary when it returns. The first stop signal cancels run's context, which lets
-// the running commands finish. A second signal calls kill.
-func (a *app) work(ctx context.Context, runner *worker.Runner, kill func(), run func(context.Context) error) error {
+// the running jobs finish. A second signal calls kill.
+func (a *app) work(ctx context.Context, runner jobRunner, kill func(), run func(context.Context) error) error {
 	signals, unsubscribe := a.subscribe()
 	defer unsubscribe()
 	ctx, stop := context.WithCancel(ctx)

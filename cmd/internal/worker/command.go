@@ -25,9 +25,9 @@ const (
 	// needed because a background process may keep the pipes open.
 	pipeGrace = 2 * time.Second
 
-	// AbandonAfter is how long after a job's revocation the worker should give up on its command. A command that still
+	// abandonAfter is how long after a job's revocation the worker should give up on its command. A command that still
 	// runs by then has survived SIGKILL, for example in uninterruptible I/O.
-	AbandonAfter = 2 * termGrace
+	abandonAfter = 2 * termGrace
 )
 
 // errNULInMetadata fails a job whose metadata contains a NUL byte, which an environment variable cannot hold. Removing

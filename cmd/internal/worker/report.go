@@ -42,7 +42,6 @@ type report struct {
 	output    []byte            // nil if the command reported no output
 	continues bool              // the output's first line is not valid JSON, so lines without a keyword continue it
 	outcome   func(error) error // maps the exit error to the job's result; nil keeps the exit error
-	snoozed   bool
 	warned    bool
 }
 
@@ -121,9 +120,8 @@ func (r *report) apply(line string) error {
 		r.output = append([]byte{}, rest...)
 		r.continues = !json.Valid(r.output)
 	case "cost":
-		return r.applyCost(rest)
+		return setCost(r.message, rest)
 	case "reject":
-		r.snoozed = false
 		r.outcome = func(exit error) error { return client.Reject(reasonOr(rest, exit)) }
 	case "snooze":
 		r.applySnooze(line, strings.Fields(rest))
@@ -138,21 +136,30 @@ func (r *report) apply(line string) error {
 	return nil
 }
 
-// applyCost parses text as a number, and sets it as the job's actual cost. A fraction is rounded up.
-func (r *report) applyCost(text string) error {
+// setCost parses text as a number, and sets it as the actual cost of job m. A fraction is rounded up.
+func setCost(m *client.Message, text string) error {
 	if cost, err := parse.Int(text); err == nil {
-		return r.message.SetCost(cost)
+		return m.SetCost(cost)
 	}
 	if cost, err := strconv.ParseFloat(text, 64); err == nil && cost >= 0 && cost <= api.MaxCost {
-		return r.message.SetCost(int64(math.Ceil(cost)))
+		return m.SetCost(int64(math.Ceil(cost)))
 	}
 	return fmt.Errorf("write a number from 0 to %d", api.MaxCost)
 }
 
-// applySnooze parses the words that follow "snooze", and makes the job end with that snooze. The delay is the longest
-// prefix of words that is a valid duration. A scope and a reason may follow it. If there is no valid delay, the attempt
-// fails with an error that quotes line.
+// applySnooze makes the job end with the snooze in words. If that is invalid, the attempt fails with an error that quotes line.
 func (r *report) applySnooze(line string, words []string) {
+	if r.outcome = parseSnooze(words); r.outcome == nil {
+		r.outcome = func(exit error) error {
+			return errors.Join(exit, fmt.Errorf("file descriptor 3: %.80q: %w", line, errSnooze))
+		}
+	}
+}
+
+// parseSnooze parses the words that follow "snooze". The delay is the longest prefix of words that is a valid duration. A
+// scope and a reason may follow it. The result makes that snooze, and its argument stands in for a missing reason. It is nil
+// if there is no valid delay.
+func parseSnooze(words []string) func(error) error {
 	for n := min(len(words), maxDurationWords); n > 0; n-- {
 		delay, err := parse.Duration(strings.Join(words[:n], " "))
 		if err != nil || delay < 0 {
@@ -164,14 +171,9 @@ func (r *report) applySnooze(line string, words []string) {
 		} else if namesQueue(reason) {
 			snooze, reason = client.SnoozeQueue, reason[1:]
 		}
-		r.snoozed = true
-		r.outcome = func(exit error) error { return snooze(delay, reasonOr(strings.Join(reason, " "), exit)) }
-		return
+		return func(other error) error { return snooze(delay, reasonOr(strings.Join(reason, " "), other)) }
 	}
-	r.snoozed = false
-	r.outcome = func(exit error) error {
-		return errors.Join(exit, fmt.Errorf("file descriptor 3: %.80q: %w", line, errSnooze))
-	}
+	return nil
 }
 
 // namesQueue reports whether the words after a snooze's delay select the whole queue: either "queue" alone, or "queue:"
