@@ -46,6 +46,7 @@ paths:
         - {$ref: "#/components/parameters/Plan"}
         - {$ref: "#/components/parameters/Weight"}
         - {$ref: "#/components/parameters/Id"}
+        - {$ref: "#/components/parameters/Encoding"}
         - {$ref: "#/components/parameters/Dedup"}
         - {$ref: "#/components/parameters/Kind"}
         - {$ref: "#/components/parameters/Lock"}
@@ -90,6 +91,7 @@ paths:
         - {$ref: "#/components/parameters/Plan"}
         - {$ref: "#/components/parameters/Weight"}
         - {$ref: "#/components/parameters/Id"}
+        - {$ref: "#/components/parameters/Encoding"}
         - {$ref: "#/components/parameters/Dedup"}
         - {$ref: "#/components/parameters/Kind"}
         - {$ref: "#/components/parameters/Lock"}
@@ -142,6 +144,7 @@ paths:
         - {$ref: "#/components/parameters/MessageKey"}
         - {$ref: "#/components/parameters/Weight"}
         - {$ref: "#/components/parameters/Id"}
+        - {$ref: "#/components/parameters/Encoding"}
         - {$ref: "#/components/parameters/Lock"}
         - {$ref: "#/components/parameters/LockLimit"}
         - {$ref: "#/components/parameters/Cost"}
@@ -182,10 +185,11 @@ paths:
             Fairlead-Concurrency: {schema: {type: integer, format: int64}, required: true, description: "the capsule's, which all its workers share"}
             Fairlead-Limited: {schema: {enum: [concurrency]}, required: false, description: "workers have free handlers, and the capsule has no free slot"}
             Fairlead-Overlap: {schema: {enum: [backlog]}, required: false, description: "for a numbered pull: send further ones while one is open"}
+            Fairlead-Dropped: {$ref: "#/components/headers/Dropped"}
           content:
             application/x-ndjson: {schema: {type: string, format: binary}, x-itemSchema: {anyOf: [{$ref: "#/components/schemas/Delivery"}, {$ref: "#/components/schemas/SettleFailed"}]}}
             application/vnd.fairlead.frames: {schema: {type: string, format: binary, description: "frames of u32 length of the rest, u32 length of the metadata, metadata as a line of the other form without data, payload; big-endian"}}
-        "204": {description: "nothing came within wait, and all settlements are ok", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}}
+        "204": {description: "nothing came within wait, and all settlements are ok", headers: {Fairlead-State: {$ref: "#/components/headers/State"}, Fairlead-Dropped: {$ref: "#/components/headers/Dropped"}}}
         "400": {$ref: "#/components/responses/BadRequest"}
         "404": {$ref: "#/components/responses/UnknownCapsule"}
         "409": {$ref: "#/components/responses/UnknownSession"}
@@ -205,6 +209,7 @@ paths:
         - {$ref: "#/components/parameters/Session"}
         - {$ref: "#/components/parameters/Slots"}
         - {$ref: "#/components/parameters/PullNumber"}
+        - {$ref: "#/components/parameters/Encoding"}
       responses:
         "200":
           description: the payload. Application headers are Fairlead-Header-NAME
@@ -227,6 +232,7 @@ paths:
             Fairlead-Fence: {schema: {type: integer, format: int64}, required: true}
             Fairlead-Id: {schema: {type: string}, required: false}
             Fairlead-Kind: {schema: {type: string}, required: false}
+            Fairlead-Encoding: {description: "if the request had it: the id, the kind and the application headers are percent-encoded", schema: {enum: [percent]}, required: false}
             Fairlead-Lock: {description: percent-encoded, schema: {type: string}, required: false}
             Fairlead-Lock-Limit: {description: absent if it is 1, schema: {type: integer, format: int64}, required: false}
             traceparent: {schema: {type: string}, required: false}
@@ -470,7 +476,7 @@ paths:
       operationId: announceStop
       tags: [take]
       x-fairlead-sockets: [app]
-      summary: "Announce that the worker stops, so that the end of its session is no crash"
+      summary: "Announce that the worker stops, so that its pulls end, it gets no more jobs, and the end of its session is no crash"
       parameters:
         - {name: session, in: path, required: true, schema: {type: string}}
       responses:
@@ -751,6 +757,7 @@ paths:
         - {$ref: "#/components/parameters/MessageKey"}
         - {$ref: "#/components/parameters/Plan"}
         - {$ref: "#/components/parameters/Weight"}
+        - {$ref: "#/components/parameters/Encoding"}
         - {$ref: "#/components/parameters/Kind"}
         - {$ref: "#/components/parameters/Lock"}
         - {$ref: "#/components/parameters/LockLimit"}
@@ -1405,6 +1412,7 @@ paths:
         default: {$ref: "#/components/responses/Other"}
 components:
   headers:
+    Dropped: {schema: {type: integer, format: int64}, required: false, description: "how many settlements of the pull had a progress or an output that was too large to keep"}
     State: {description: "active or draining", required: true, schema: {enum: [active, draining]}}
   parameters:
     Queue: {name: queue, in: path, required: true, schema: {$ref: "#/components/schemas/Name"}}
@@ -1414,6 +1422,7 @@ components:
     Key: {name: key, in: path, required: true, description: "tenant key, percent-encoded; nothing at all (keys//pause) is the tenant of messages without a key", schema: {type: string}}
     KindName: {name: kind, in: path, required: true, description: "a kind of job, matched exactly: percent-encoded UTF-8 of up to 128 bytes", schema: {type: string, minLength: 1}}
     PauseReason: {name: reason, in: query, description: "stored and shown with the pause; up to 256 bytes", schema: {type: string, maxLength: 256}}
+    Encoding: {name: Fairlead-Encoding, in: header, description: "percent: the id, kind, plan, priority, application headers and From are percent-encoded UTF-8, as the key and the lock always are. Every call accepts it, and next then encodes its answer", schema: {enum: [percent]}}
     From: {name: From, in: header, description: "the user's name, which is not verified. Every change through the admin socket accepts and logs it", schema: {type: string}}
     Topic: {name: topic, in: path, required: true, description: "percent-encoded UTF-8 of up to 256 bytes; no character is a wildcard", schema: {type: string, minLength: 1}}
     ScheduleName: {name: name, in: path, required: true, description: "of a schedule, within its tenant: percent-encoded text with the bounds of a key", schema: {type: string, minLength: 1}}
@@ -1546,8 +1555,8 @@ components:
         unknown_schedule, schedule_in_config, needs_steps, wait_timed_out, job_delayed, ambiguous_id, not_rerunnable,
         overloaded, outcome_unknown, already_settled, cancelled, expired, lease_lost, unavailable]
     Status:
-      description: "what became of a settlement. unavailable: not known to be done, ask again"
-      enum: [ok, already_settled, cancelled, expired, unknown, lease_lost, unavailable]
+      description: "what became of a settlement. unavailable: not known to be done, ask again. invalid: it has a mistake and no effect, but the others of its list count. A list without a valid settlement gets 400"
+      enum: [ok, already_settled, cancelled, expired, unknown, lease_lost, unavailable, invalid]
     ErrorBody:
       type: object
       required: [error]
@@ -1732,7 +1741,7 @@ components:
         cost: {type: integer, format: int64, minimum: 0, maximum: 1000000000, description: "what the attempt really used; not with extend"}
         output: {description: "of ack: any JSON value, kept if the queue has a history"}
         output_dropped: {type: boolean, description: "of an ack without output: the job had one that could not be sent"}
-        progress: {description: "of extend and of a pause: any JSON value of up to 1 KiB"}
+        progress: {description: "of extend and of a pause: any JSON value. One of more than 1 KiB is dropped"}
         pause: {$ref: "#/components/schemas/PauseReason", description: "marks a snooze of one job as a pause. give_way, stopping and budget need the delay 0s"}
         no_work: {type: boolean, description: "of the pause sleep: the run has begun no new step, and is refunded"}
         cause: {$ref: "#/components/schemas/Cause"}
@@ -1744,6 +1753,8 @@ components:
       properties:
         token: {type: string}
         status: {$ref: "#/components/schemas/Status"}
+        dropped: {description: "the field that was too large to keep. The rest of the settlement counts", enum: [output, progress]}
+        error: {type: string, description: "of the first 100 invalid settlements: what is wrong"}
     SettleResponse:
       type: object
       required: [results]
@@ -2288,6 +2299,7 @@ components:
         waiting_for: {type: array, description: "the job's waits for signals that have no outcome yet", items: {$ref: "#/components/schemas/AwaitedSignal"}}
         steps: {type: array, maxItems: 1000, description: "unfinished or dead, in a lookup by sequence or id: the stored steps, oldest first. They have values only with payload=true", items: {$ref: "#/components/schemas/Step"}}
         held_back: {$ref: "#/components/schemas/HeldBack"}
+        no_worker: {type: boolean, description: "waiting, in a lookup by sequence or id: no worker of any agent asks for the jobs of its queue"}
         attempts: {type: array, maxItems: 12, description: "the first and the latest eleven, oldest first", items: {$ref: "#/components/schemas/JobAttempt"}}
         match: {$ref: "#/components/schemas/Match"}
         progress: {description: "running: the JSON value of the latest extend"}

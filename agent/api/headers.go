@@ -44,6 +44,8 @@ const (
 	// HeaderLimited is set to "concurrency" on the response to a pull when workers have idle handlers but the capsule
 	// has no free slot.
 	HeaderLimited = "Fairlead-Limited"
+	// HeaderDropped, on the response to a pull, counts the pull's settlements that have a [SettleResult.Dropped].
+	HeaderDropped = "Fairlead-Dropped"
 )
 
 // HeaderEncoding, with the value [EncodingPercent], says that users' text in the other headers is percent-encoded UTF-8.

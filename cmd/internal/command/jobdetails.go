@@ -91,6 +91,9 @@ func printJob(w io.Writer, j *api.Job) {
 	if j.HeldBack != nil {
 		line("held back", j.HeldBack.Because+": "+j.HeldBack.Says)
 	}
+	if j.NoWorker {
+		line("worker", "no worker asks for the jobs of this queue: start one, or check its log")
+	}
 	line("handle", j.Delayed)
 	line("enqueued", formatTime(j.EnqueuedAt))
 	for i, attempt := range j.Attempts {

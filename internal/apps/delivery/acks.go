@@ -119,6 +119,7 @@ func (b *Book) sendAcks(acks []ack, send func([]*broker.Message, []queue.Settlem
 				b.counts.Acked++
 				e.session.countLocked(countsAs)
 			}
+			e.settler.noteOutputLocked(e.settlement, &how[i])
 			b.completeSettlementLocked(e.entry, answers[i], now)
 		}
 	})

@@ -19,7 +19,8 @@ import (
 // statuses for the app.
 type Leaders interface {
 	// Finish acks up to [leader.MaxSettle] jobs of one queue. how holds the cost and output of each job. A job with an
-	// output is passed in a call of its own, because it needs extra work.
+	// output is passed in a call of its own, because it needs extra work. If that output is too large to keep,
+	// Finish sets OutputDropped in how before it calls done.
 	Finish(list []*broker.Message, how []queue.Settlement, done func([]api.Status))
 	// Return ends a delivery without acking it. The job goes back to its queue, or fails permanently if the app
 	// rejected it. Jobs are returned in the order of the calls.

@@ -27,6 +27,7 @@ type Delivery struct {
 //
 // Hand returns a job to its queue instead of delivering it in these cases:
 //
+//   - The session's worker has announced its stop.
 //   - The job has been revoked.
 //   - The job was fetched under a consumer lease (the exclusive right to consume its queue) that is no longer valid.
 //   - The job has expired since it was fetched. The next fetch removes it.
@@ -99,6 +100,8 @@ func (b *Book) withholdReasonLocked(m *broker.Message, s *Session, now time.Time
 	switch {
 	case s != nil && s.ended:
 		return "session ended before delivery"
+	case s != nil && s.stopping:
+		return "worker stopped before delivery"
 	case m.Job.Revoked():
 		return "revoked before delivery"
 	case !m.Tenure.Trusted(now):

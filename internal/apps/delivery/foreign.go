@@ -64,7 +64,13 @@ func (b *Book) settleForeign(o foreignSettlement) {
 	switch {
 	case isRepeat:
 	case o.s.result == api.Ack:
-		b.leaders.Finish([]*broker.Message{o.m}, []queue.Settlement{o.s.toQueueSettlement()}, func(st []api.Status) { answer(st[0]) })
+		how := []queue.Settlement{o.s.toQueueSettlement()}
+		b.leaders.Finish([]*broker.Message{o.m}, how, func(st []api.Status) {
+			b.mu.Lock()
+			o.w.noteOutputLocked(&o.s, &how[0])
+			b.mu.Unlock()
+			answer(st[0])
+		})
 	default:
 		b.leaders.Return(o.m, o.s.toQueueSettlement(), answer)
 	}

@@ -89,12 +89,13 @@ func (b *Book) hasDetachedLocked() bool {
 	return false
 }
 
-// Stopping tells the registry that the session's worker is about to stop on purpose. If the session then ends with
-// running jobs, that does not count as a crash.
+// Stopping tells the registry that the session's worker is about to stop on purpose. The session gets no more jobs. If it
+// then ends with running jobs, that does not count as a crash.
 func (b *Book) Stopping(s *Session) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	s.stopping = true
+	s.endPulls()
 }
 
 // Blocked tells the registry that the session's worker process cannot run any handler at the moment. If a job reaches

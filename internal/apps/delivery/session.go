@@ -23,13 +23,15 @@ const sessionEnded = "the session ended"
 // Session represents an open connection that shows that an app is alive. When the session ends, its unsettled jobs
 // return to their queues at once.
 type Session struct {
-	ID      string           // random and unguessable; empty for a session from OpenConnection
-	Context context.Context  // ends when the session ends
-	Signal  chan struct{}    // signalled under Book.mu when there are new events
-	Worker  *inflight.Worker // the jobs of the session's process, for crash isolation
-	process *process
-	cancel  context.CancelFunc
-	slots   atomic.Int64 // see DeclareSlots
+	ID       string           // random and unguessable; empty for a session from OpenConnection
+	Context  context.Context  // ends when the session ends
+	Pulling  context.Context  // ends with Context, or when the worker announces its stop
+	Signal   chan struct{}    // signalled under Book.mu when there are new events
+	Worker   *inflight.Worker // the jobs of the session's process, for crash isolation
+	process  *process
+	cancel   context.CancelFunc
+	endPulls context.CancelFunc
+	slots    atomic.Int64 // see DeclareSlots
 	// overdueCount is the length of overdue. Capsules read it without Book.mu.
 	overdueCount atomic.Int64
 
@@ -67,6 +69,7 @@ func (b *Book) OpenConnection() *Session { return b.open("", "") }
 func (b *Book) open(id, process string) *Session {
 	ctx, cancel := context.WithCancel(context.Background())
 	s := &Session{ID: id, Context: ctx, cancel: cancel, Signal: make(chan struct{}, 1), held: make(map[uint64]*entry)}
+	s.Pulling, s.endPulls = context.WithCancel(ctx)
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.joinProcessLocked(s, process)

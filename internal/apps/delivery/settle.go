@@ -78,8 +78,13 @@ func (b *Book) BeginForPull(list []Settlement) (done <-chan struct{}, results fu
 	b.mu.Lock()
 	now := b.now()
 	for i := range list {
-		c.results[i].Token = list[i].token
-		b.beginLocked(waiter{c, i}, &list[i], now)
+		s := &list[i]
+		if s.invalid {
+			c.results[i] = api.SettleResult{Token: s.token, Status: api.StatusInvalid, Error: s.mistake}
+			continue
+		}
+		c.results[i] = api.SettleResult{Token: s.token, Dropped: s.tooLarge}
+		b.beginLocked(waiter{c, i}, s, now)
 	}
 	b.returnJobsLocked(c.returns)
 	onlyAcks := c.pending == 1+len(c.acks) && len(c.returns) == 0
@@ -242,6 +247,13 @@ func (b *Book) completeSettlementLocked(e *entry, st api.Status, now instant) {
 }
 
 func (w waiter) setLocked(s api.Status) { w.c.results[w.i].Status = s }
+
+// noteOutputLocked records whether the output of the ack s is missing from sent, which [Leaders.Finish] has had.
+func (w waiter) noteOutputLocked(s *Settlement, sent *queue.Settlement) {
+	if s.output != "" && sent.OutputDropped {
+		w.c.results[w.i].Dropped = api.DroppedOutput
+	}
+}
 
 // resolveLocked stores the status of one pending report from an app, such as an ack. If no other report of the same
 // call is pending, it completes the call.

@@ -43,6 +43,10 @@ type Settlement struct {
 	room       journal.Room  // a pause for storage
 	noWork     bool          // a sleep
 	stop       queue.Stop    // nack; see Book.lapsed
+
+	tooLarge string // the field that ReadEach has dropped, as in [api.SettleResult.Dropped]
+	invalid  bool   // the settlement has no effect
+	mistake  string // what is wrong with it; see maxMistakes
 }
 
 // toQueueSettlement converts the app's report s to the type that the queue's leader uses. It leaves the fields that
@@ -65,11 +69,15 @@ func Read(list []api.Settlement) ([]Settlement, error) {
 	for i := range list {
 		s, err := parseSettlement(&list[i])
 		if err != nil {
-			return nil, &api.Error{Code: api.CodeBadRequest, Message: fmt.Sprintf("no settlement in the list was applied, because settlement %d is not valid: %v", i, err)}
+			return nil, refuseList(i, err)
 		}
 		all = append(all, s)
 	}
 	return all, nil
+}
+
+func refuseList(i int, err error) error {
+	return &api.Error{Code: api.CodeBadRequest, Message: fmt.Sprintf("no settlement in the list was applied, because settlement %d is not valid: %v", i, err)}
 }
 
 func parseSettlement(a *api.Settlement) (Settlement, error) {

@@ -31,6 +31,7 @@ type exchange struct {
 	releaseBudget func() // releases the request's budget reservation; nil without one
 
 	compress          bool // the publisher asked for compression
+	encodesText       bool // the request has [api.HeaderEncoding]
 	deliveryConfirmed bool // this agent knows that the delivery in the path is running
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/internal/apps/delivery"
+	"github.com/fairlead/fairlead/internal/base/headertext"
 	"github.com/fairlead/fairlead/internal/nats/headers"
 )
 
@@ -64,6 +65,13 @@ func (x *exchange) setDeliveryHeaders(d *delivery.Delivery) {
 	}
 	headers.SetLock(h, m.Lock, m.LockLimit)
 	h.Set(api.HeaderFence, strconv.FormatUint(m.Fence(), 10))
+	if x.encodesText {
+		h.Set(api.HeaderKey, m.Key)
+		if m.Lock != "" {
+			h.Set(api.HeaderLock, m.Lock)
+		}
+		headertext.Encode(h)
+	}
 	h["Content-Type"] = nil // keeps net/http from guessing a type
 	if m.ContentType != "" {
 		h.Set("Content-Type", m.ContentType)

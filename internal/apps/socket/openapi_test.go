@@ -105,7 +105,7 @@ func TestOpenAPIHasEveryHeader(t *testing.T) {
 	valid := map[string]string{
 		api.HeaderPriority: "high", api.HeaderKey: "acme", api.HeaderPlan: "free", api.HeaderWeight: "2", api.HeaderID: "1", api.HeaderReplace: "5m", api.HeaderDelay: "5s", api.HeaderAt: time.Now().Add(time.Hour).Format(time.RFC3339),
 		api.HeaderDedup: "none", api.HeaderKind: "mail", api.HeaderTTL: "1h", api.HeaderCost: "1200", api.HeaderTimeout: "10m", api.HeaderCompress: "gzip", "Content-Type": "text/plain", "traceparent": "x", "tracestate": "x",
-		api.HeaderLock: "doc-7", api.HeaderLockLimit: "2", api.HeaderDelivery: "ended",
+		api.HeaderLock: "doc-7", api.HeaderLockLimit: "2", api.HeaderDelivery: "ended", api.HeaderEncoding: "percent",
 	}
 	r := newRig(t)
 	for _, op := range openAPI(t).Operations {

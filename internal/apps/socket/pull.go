@@ -20,6 +20,8 @@ const (
 	// drainPause is the longest that a pull blocks while the agent is draining. It is long enough to keep clients from
 	// polling in a tight loop.
 	drainPause = time.Second
+	// stopPause is the same for a session that has announced its stop. It is shorter, because the worker's exit waits for it.
+	stopPause = 100 * time.Millisecond
 	// maxPullAttempts limits how often a pull fetches jobs when none of the fetched jobs can be delivered. The limit
 	// applies only once the pull's wait has elapsed.
 	maxPullAttempts = 10
@@ -141,9 +143,23 @@ func (x *exchange) startSettlements(t *pullParams, list []delivery.Settlement) {
 	}
 	t.awaitSettlements = sync.OnceValue(func() []api.SettleResult {
 		acks.Flush() // the pull may not have reached its capsule
-		ok := func(r api.SettleResult) bool { return r.Status == api.StatusOK }
-		return slices.DeleteFunc(results(x.workCtx, x.limits.settleTimeout), ok)
+		all := results(x.workCtx, x.limits.settleTimeout)
+		x.countDropped(all)
+		return slices.DeleteFunc(all, func(r api.SettleResult) bool { return r.Status == api.StatusOK })
 	})
+}
+
+// countDropped tells a pull's worker how many of its settlements have lost a field. The response lists only those that failed.
+func (x *exchange) countDropped(results []api.SettleResult) {
+	dropped := 0
+	for i := range results {
+		if results[i].Dropped != "" {
+			dropped++
+		}
+	}
+	if dropped > 0 {
+		x.w.Header().Set(api.HeaderDropped, strconv.Itoa(dropped))
+	}
 }
 
 // deliver fetches jobs for a pull, registers them as delivered, and passes them to the write callback. The callback
@@ -175,20 +191,27 @@ func (x *exchange) deliver(t *pullParams, write func([]delivery.Delivery) bool) 
 	return nil
 }
 
-// fetch waits for jobs from the pull's capsule. It returns early if the client disconnects, the session ends or the
-// server stops. While the agent is draining, it pauses briefly and returns no jobs.
+// fetch waits for jobs from the pull's capsule. It returns early if the client disconnects, the session ends or
+// announces its stop, or the server stops. After that announcement, and while the agent is draining, it pauses briefly and
+// returns no jobs.
 func (x *exchange) fetch(t *pullParams) ([]*broker.Message, delivery.Owner, error) {
 	ctx, cancel := context.WithCancel(x.r.Context())
 	defer cancel()
 	defer context.AfterFunc(x.stopping, cancel)()
-	if t.session != nil {
-		defer context.AfterFunc(t.session.Context, cancel)()
-	}
+	var rest time.Duration
 	if x.state() == api.StateDraining {
+		rest = drainPause
+	}
+	if t.session != nil && t.session.Pulling.Err() != nil {
+		rest = stopPause
+	} else if t.session != nil {
+		defer context.AfterFunc(t.session.Pulling, cancel)()
+	}
+	if rest > 0 {
 		if t.request.Acks != nil {
 			t.request.Acks.Flush()
 		}
-		pause, over := context.WithTimeout(ctx, min(t.request.Wait, drainPause))
+		pause, over := context.WithTimeout(ctx, min(t.request.Wait, rest))
 		defer over()
 		<-pause.Done()
 		return nil, nil, nil
@@ -208,8 +231,8 @@ func (x *exchange) fetch(t *pullParams) ([]*broker.Message, delivery.Owner, erro
 		return msgs, owner, err
 	case t.session != nil && t.session.Context.Err() != nil:
 		return nil, nil, unknownSession()
-	case x.stopping.Err() != nil:
-		return nil, nil, nil // the agent is stopping, so respond without jobs
+	case x.stopping.Err() != nil, t.session != nil && t.session.Pulling.Err() != nil:
+		return nil, nil, nil // the agent or the worker is stopping, so respond without jobs
 	}
 	return nil, nil, err
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/internal/base/headertext"
 )
 
 // route describes one endpoint of the API. Each {} in its path is a placeholder for one path segment.
@@ -128,6 +129,9 @@ func (x *exchange) dispatch() (any, error) {
 	route, err := x.findRoute()
 	if err != nil {
 		return nil, err
+	}
+	if x.encodesText, err = headertext.Decode(x.r.Header); err != nil {
+		return nil, invalidHeader("%v", err)
 	}
 	if x.Face == Admin && route.method != "GET" && !route.readsJobs {
 		x.beginChange()

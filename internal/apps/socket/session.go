@@ -20,8 +20,8 @@ func (x *exchange) sessionInPath() (*delivery.Session, error) {
 	return nil, unknownSession()
 }
 
-// handleSessionStop records that the session's worker is stopping on purpose, so that the session's end does not count
-// as a crash.
+// handleSessionStop records that the session's worker is stopping on purpose. Its pulls end, and the session's end does not
+// count as a crash.
 func (x *exchange) handleSessionStop() (any, error) {
 	s, err := x.sessionInPath()
 	if err != nil {

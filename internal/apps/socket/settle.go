@@ -1,100 +1,10 @@
 package socket
 
 import (
-	"bytes"
-	"encoding/json"
-	"errors"
-	"strings"
-
-	"github.com/tidwall/gjson"
-
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/internal/apps/delivery"
 	"github.com/fairlead/fairlead/internal/nats/headers"
 )
-
-// maxSettlements limits the number of settlements in one request.
-const maxSettlements = 100_000
-
-// readSettlements parses and validates the request body as a list of settlements, each of which reports a job's result,
-// such as ack or nack. An empty body is an empty list.
-func (x *exchange) readSettlements() ([]delivery.Settlement, error) {
-	text, err := x.readBody(x.limits.settleBytes, func() *api.Error {
-		return newError(api.CodePayloadTooLarge, "the list of settlements is too long: split it into several requests")
-	})
-	defer x.releaseBody()
-	if err != nil || len(text) == 0 {
-		return nil, err
-	}
-	list, ok := readAcks(string(text))
-	if !ok {
-		if list, err = decodeSettlements(text); err != nil {
-			return nil, err
-		}
-	}
-	return delivery.Read(list)
-}
-
-// decodeSettlements parses a JSON list of settlements, each of which reports a job's result. It is the general parser
-// for the lists that the fast path, readAcks, does not handle.
-func decodeSettlements(text []byte) ([]api.Settlement, error) {
-	if gjson.GetBytes(text, "#").Int() > maxSettlements { // count first: a decoded {} takes fifty times its size
-		return nil, newError(api.CodePayloadTooLarge, "a list is limited to %d settlements: split it into several requests", maxSettlements)
-	}
-	var written []struct {
-		api.Settlement
-		Cost json.RawMessage `json:"cost"` // as lenient as in a publish: 4100.0 and "4100" are valid
-	}
-	if err := decodeStrict(text, &written); err != nil {
-		cause := strings.TrimPrefix(err.Error(), "Settlement.") // the decoder names the embedded type
-		return nil, badRequest(`the body is not a list of settlements, such as [{"token":"…","result":"ack"}]: %s%s`, cause, syntaxErrorHint(text))
-	}
-	list := make([]api.Settlement, len(written))
-	for i := range written {
-		list[i] = written[i].Settlement
-		cost, err := scalarText("cost", written[i].Cost)
-		if err != nil {
-			return nil, err
-		}
-		if cost == "" {
-			continue
-		}
-		if list[i].Cost, err = headers.ParseCost(cost); err != nil {
-			return nil, badRequest("no settlement in the list was applied, because settlement %d is not valid: %v", i, err)
-		}
-	}
-	return list, nil
-}
-
-// readAcks is a fast path that parses a compact JSON list of plain acks. It returns false for any other input,
-// including invalid JSON. Most pulls send such a list, and this is several times faster than encoding/json.
-func readAcks(text string) ([]api.Settlement, bool) {
-	list := make([]api.Settlement, 0, len(text)/48+1)
-	rest, more := strings.CutPrefix(text, "[")
-	for more {
-		begun, isToken := strings.CutPrefix(rest, `{"token":"`)
-		token, after, isAck := strings.Cut(begun, `","result":"ack"}`)
-		if !isToken || !isAck || !isPlainASCII(token) {
-			return nil, false
-		}
-		list = append(list, api.Settlement{Token: token, Result: api.Ack})
-		if after == "]" {
-			return list, true
-		}
-		rest, more = strings.CutPrefix(after, ",")
-	}
-	return nil, false
-}
-
-// isPlainASCII reports whether text is printable ASCII that needs no escaping in a JSON string.
-func isPlainASCII(text string) bool {
-	for i := range len(text) {
-		if c := text[i]; c < ' ' || c > '~' || c == '"' || c == '\\' {
-			return false
-		}
-	}
-	return true
-}
 
 // handleSettle applies the job results (settlements, such as ack or nack) that the request body lists, and returns the
 // status of each.
@@ -165,21 +75,4 @@ func (x *exchange) settlementInQuery(result api.Result) ([]delivery.Settlement, 
 		}
 	}
 	return delivery.Read([]api.Settlement{s})
-}
-
-// syntaxErrorHint helps a client to locate a JSON syntax error in a list of job results. If the error is in or after an
-// "output" or "progress" field, it returns a suffix for the error message that names the field. Otherwise it returns
-// "". Apps often build these two fields by hand, so they are a likely cause.
-func syntaxErrorHint(text []byte) string {
-	var syntax *json.SyntaxError
-	if !errors.As(json.Unmarshal(text, new(struct{})), &syntax) {
-		return ""
-	}
-	before := text[:syntax.Offset]
-	for _, name := range []string{"output", "progress"} {
-		if bytes.LastIndex(before, []byte(`"`+name+`"`)) > bytes.LastIndex(before, []byte(`"token"`)) {
-			return ", in or after " + name
-		}
-	}
-	return ""
 }

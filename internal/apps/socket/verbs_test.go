@@ -74,8 +74,14 @@ func TestSettle(t *testing.T) {
 	if a := r.call("POST", "/v1/settle", "[]"); a.body != "{\"results\":[]}\n" {
 		t.Errorf("empty list: %s", a.body)
 	}
-	// Nothing of a list with a mistake is done.
-	wantError(t, r.call("POST", "/v1/settle", fmt.Sprintf(`[{"token":%q,"result":"ack"},{"token":"x","result":"ack","delay":"1s"}]`, ds[4].Token)), 400, api.CodeBadRequest)
+	// A list of nothing but mistakes is refused, and so is one whose entries cannot be told apart.
+	for _, list := range []string{`[{"token":%q,"result":"ack","delay":"1s"},{}]`, `[{"token":%q,"result":"ack"} {}]`, `[{"token":%q,"result":"ack"},]`, `[{"token":%q,"result":"ack"}]]`} {
+		wantError(t, r.call("POST", "/v1/settle", fmt.Sprintf(list, ds[4].Token)), 400, api.CodeBadRequest)
+	}
+	a = r.call("POST", "/v1/settle", `[{"token":"x","result":"ack"}`+strings.Repeat(",{}", 101)+"]")
+	if invalid, explained := strings.Count(a.body, `"invalid"`), strings.Count(a.body, `"error"`); invalid != 101 || explained != 100 {
+		t.Errorf("%d settlements are invalid, and %d have an error; want 101 and 100", invalid, explained)
+	}
 	if s := r.book.Stats(); s.Live != 2 {
 		t.Errorf("%d live, want 2", s.Live)
 	}

@@ -2,6 +2,7 @@
 package headertext
 
 import (
+	"fmt"
 	"net/http"
 	"net/url"
 	"strings"
@@ -23,6 +24,29 @@ func Encode(h http.Header) {
 		}
 	}
 	h.Set(api.HeaderEncoding, api.EncodingPercent)
+}
+
+// Decode restores the users' text in the headers of a request, and removes [api.HeaderEncoding]. It reports whether the
+// request had that header. The tenant and the lock stay escaped, as they are without it.
+func Decode(h http.Header) (wasEncoded bool, _ error) {
+	encodings := h[api.HeaderEncoding]
+	if encodings == nil {
+		return false, nil
+	}
+	if encoding := strings.Join(encodings, ", "); !strings.EqualFold(encoding, api.EncodingPercent) {
+		return false, fmt.Errorf("%s cannot be %.32q: use %q, or leave it out", api.HeaderEncoding, encoding, api.EncodingPercent)
+	}
+	delete(h, api.HeaderEncoding)
+	for name, values := range h {
+		for i := 0; isText(name) && i < len(values); i++ {
+			text, err := url.PathUnescape(values[i])
+			if err != nil {
+				return false, fmt.Errorf("%.64s has an invalid %% escape: write a literal %% sign as %%25", name)
+			}
+			values[i] = strings.Trim(text, " ") // as HTTP does without the encoding
+		}
+	}
+	return true, nil
 }
 
 // isText reports whether [api.HeaderEncoding] applies to the header with this canonical name.

@@ -28,7 +28,7 @@ func (n *Node) describeStall(name string, at *queue.Pulse) (text string, isWarni
 	case at.InFlight > 0:
 		return fmt.Sprintf("queue %s: no job has started or ended for five minutes, while more jobs wait. %s", name, at.Stall.Holders), false
 	}
-	if workers, _ := n.Group.Rivals(name, ""); len(workers) == 0 {
+	if !n.HasWorker(name) {
 		return fmt.Sprintf("queue %s: jobs have waited for five minutes, and no worker asks for them. Start a worker, restart one whose handlers hang, or pause the queue while it is meant to have none", name), true
 	}
 	for settings, c := range n.Readers(name) {
@@ -45,6 +45,12 @@ func (n *Node) describeStall(name string, at *queue.Pulse) (text string, isWarni
 		}
 	}
 	return text, isWarning
+}
+
+// HasWorker reports whether a worker of any agent asks for the named queue's jobs, or runs jobs and will ask again.
+func (n *Node) HasWorker(name string) bool {
+	workers, _ := n.Group.Rivals(name, "")
+	return len(workers) > 0
 }
 
 // logStall logs the beginning and the end of a queue's stall. It returns whether the queue is stalled now.
