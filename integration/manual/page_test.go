@@ -91,7 +91,7 @@ var (
 )
 
 // languages are those that a block can have.
-var languages = []string{"", "sh", "text", "json", "yaml", "sql", "nginx", "python", "js", "ts", "go", "ruby"}
+var languages = []string{"", "sh", "text", "json", "yaml", "sql", "nginx", "python", "js", "ts", "go", "ruby", "java", "php", "ini"}
 
 // Parse reads the text of a page. The error names the line of the first thing that is wrong.
 func parsePage(name, text string) (*page, error) {

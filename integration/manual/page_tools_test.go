@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"os/user"
 	"path/filepath"
 	"slices"
 	"syscall"
@@ -33,6 +34,39 @@ func givenSentry(t *testing.T) []string {
 		harness.SkipUnlessCI(t, "Sentry is missing: run npm install in clients/node, and export FRAMEWORKS_PYTHON=$(.ci/frameworks)")
 	}
 	return []string{`"$SENTRY_PYTHON"`, "env PYTHONPATH=$REPOSITORY/clients/python PYTHONDONTWRITEBYTECODE=1 '" + python + "'"}
+}
+
+// givenJava checks that Java is there, and returns what the port of a page's app becomes.
+func givenJava(t *testing.T) []string {
+	t.Helper()
+	if _, err := exec.LookPath("java"); err != nil {
+		harness.SkipUnlessCI(t, err.Error())
+	}
+	port := harness.FreePort(t)
+	return []string{"127.0.0.1:8080", fmt.Sprint("127.0.0.1:", port), `"127.0.0.1", 8080`, fmt.Sprint(`"127.0.0.1", `, port)}
+}
+
+// givenPHP checks that PHP, php-fpm and nginx are there, and returns what their commands, folders and user become in dir.
+func givenPHP(t *testing.T, dir string) []string {
+	t.Helper()
+	find := func(name string) string { // Debian puts servers outside a user's PATH, and adds the version to php-fpm
+		if path, err := exec.LookPath(name); err == nil {
+			return path
+		}
+		found, _ := filepath.Glob("/usr/sbin/" + name + "*")
+		if len(found) == 0 {
+			harness.SkipUnlessCI(t, name+" is missing: .ci/run prepare installs it")
+		}
+		return found[0]
+	}
+	me, err := user.Current()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return []string{
+		"php publish.php", find("php") + " publish.php", "(php-fpm ", "(" + find("php-fpm") + " ", "serve nginx ", "serve " + find("nginx") + " ",
+		"/srv/app", dir, "/run/php", dir, "www-data", me.Username,
+	}
 }
 
 // givenPostgres starts a server, and returns what a page's address of it becomes.

@@ -135,6 +135,10 @@ func read(t *testing.T, p *page) {
 			port := harness.FreePort(t)
 			replaced = append(replaced, "--port 5000", fmt.Sprint("--port ", port), "127.0.0.1:5000", fmt.Sprint("127.0.0.1:", port),
 				"listen(5000", fmt.Sprint("listen(", port))
+		case "java":
+			replaced = append(replaced, givenJava(t)...)
+		case "php":
+			replaced = append(replaced, givenPHP(t, r.dir)...)
 		case "zod":
 			if _, err := os.Stat("../../clients/node/node_modules/zod"); err != nil {
 				harness.SkipUnlessCI(t, "zod is missing: run npm install in clients/node")
