@@ -172,10 +172,11 @@ func (q *queue) snapshot(payloads bool) []api.Job {
 		}
 		j := api.Job{
 			Queue: q.name(), Seq: m.Seq, ID: m.ID, Kind: m.Kind, Key: m.Key, Priority: m.Priority, Attempt: m.Attempt, EnqueuedAt: m.EnqueuedAt,
-			Attempts: append([]api.JobAttempt{}, m.attempts[max(len(m.attempts)-api.MaxJobAttempts, 0):]...),
+			Attempts: append([]api.JobAttempt{}, m.attempts...),
 			Progress: json.RawMessage(m.progress), Output: json.RawMessage(m.output), OutputDropped: m.dropped,
 			Lock: m.Lock, LockLimit: m.LockLimit,
 		}
+		j.Attempts = slices.DeleteFunc(j.Attempts, func(a api.JobAttempt) bool { return !j.KeepsAttempt(a.Attempt) })
 		m.showSteps(&j, payloads)
 		switch {
 		case m.finished:

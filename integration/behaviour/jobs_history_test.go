@@ -88,8 +88,8 @@ func TestJobHistoryHasEveryEnd(t *testing.T) {
 		for i := range 12 {
 			a.RunNext(api.Settlement{Result: api.Nack, Reason: strconv.Itoa(i + 1)})
 		}
-		if j := a.JobBySeq(dead); j.Reason != "max_attempts" || len(j.Attempts) != 10 || j.Attempts[0].Error != "3" || j.Attempts[9].Error != "12" {
-			t.Errorf("want the latest ten attempts: %+v", j)
+		if j := a.JobBySeq(dead); j.Reason != "max_attempts" || len(j.Attempts) != 12 || j.Attempts[0].Error != "1" || j.Attempts[11].Error != "12" {
+			t.Errorf("want all twelve attempts: %+v", j)
 		}
 		for i, size := range []int{64 << 10, 64 << 10, 64 << 10, 64 << 10, 64<<10 + 1} {
 			a.Submit("done" + strconv.Itoa(i))

@@ -254,7 +254,7 @@ func TestOpenAPIHasEveryMember(t *testing.T) {
 		api.Search{}, api.RerunSelection{}, api.RerunPlan{}, api.SkippedRerun{}, api.RerunBatch{}, api.Reruns{}, api.FailedRerun{},
 		api.KindStat{}, api.Culprit{}, api.HeldBack{},
 		api.DeadRetry{}, api.DeadRetried{}, api.DeadFailed{}, api.DeadPurged{}, api.DeadSummary{}, api.DeadGroup{}, api.Delayed{}, api.DelayedList{}, api.Overview{}, api.QueueOverview{}, api.LevelOverview{}, api.TenantOverview{}, api.TenantsOverview{}, api.Error{}, api.ErrorBody{},
-		api.Job{}, api.JobAttempt{}, api.JobList{}, api.JobWait{}, api.JobWaited{}, api.RetriedJob{}, api.TopicLine{},
+		api.Job{}, api.JobAttempt{}, api.Match{}, api.JobList{}, api.JobWait{}, api.JobWaited{}, api.RetriedJob{}, api.TopicLine{},
 	} {
 		typ := reflect.TypeOf(v)
 		schema, ok := schemas[typ.Name()].(map[string]any)
