@@ -101,7 +101,7 @@ const (
 // snoozes, crashes and erasures. The zero value has used nothing.
 type Account struct {
 	Full    Instant `json:"full,omitempty"`     // when the rate limit's token bucket is full again
-	Spent   int64   `json:"spent,omitempty"`    // the used part of the cost budget, as of SpentAt
+	Spent   int64   `json:"spent,omitempty"`    // the used part of the cost budget, as of SpentAt; negative after a large refund
 	SpentAt Instant `json:"spent_at,omitempty"` // see Spent
 	// Budget, BudgetPer and BudgetBurst are the cost_rate and the cost_burst under which Spent was last counted.
 	Budget      int64         `json:"budget,omitempty"`

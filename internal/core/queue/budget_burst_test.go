@@ -151,6 +151,38 @@ func TestAQueuesBudgetForAMinuteHoldsOneSecondsRefill(t *testing.T) {
 	}
 }
 
+func TestGenerousEstimatesUseAPacedBudgetAndKeepItsBound(t *testing.T) {
+	const amount, declared, minutes = 100_000, 8000, 6
+	for _, runs := range []time.Duration{2 * time.Second, 10 * time.Second} {
+		s := newStream(t, withBudget(true, config.CostRate{Cost: amount, Per: time.Minute}, 0))
+		actual := int64(1000)
+		var jobs []Taken
+		var starts []time.Time
+		for ended, end := 0, s.now.Add(minutes*time.Minute); s.now.Before(end); {
+			if s.q.Pulse(s.now).Waiting == 0 {
+				s.publishCosting(1, "p0.a", declared)
+			}
+			if ended < len(jobs) && s.now.Sub(starts[ended]) >= runs {
+				s.settleWith(jobs[ended], Settlement{Result: Ack, Cost: &actual})
+				ended++
+			} else if got := s.next(1); len(got) == 1 {
+				jobs, starts = append(jobs, got[0]), append(starts, s.now)
+			} else {
+				s.now = s.now.Add(100 * time.Millisecond)
+			}
+		}
+		// The estimates of the running jobs count towards the bound, so longer jobs get less of the budget.
+		if least := minutes * amount / actual * 60 / (60 + 7*int64(runs.Seconds())) * 8 / 10; int64(len(starts)) < least {
+			t.Errorf("jobs of %v: %d have started, want at least %d", runs, len(starts), least)
+		}
+		for most, i := (amount+amount/60)/int(actual)+1, 0; i+most < len(starts); i++ {
+			if span := starts[i+most].Sub(starts[i]); span < time.Minute {
+				t.Fatalf("jobs of %v: %d have started within %v", runs, most+1, span)
+			}
+		}
+	}
+}
+
 // A leader of 1.4.0 lets the budget hold a whole minute, and records no burst.
 func TestABudgetKeepsItsBalanceAfterALeaderOfThePreviousRelease(t *testing.T) {
 	rate := config.CostRate{Cost: 6000, Per: time.Minute}

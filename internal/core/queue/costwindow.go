@@ -63,7 +63,7 @@ func (b budget) windowOpensAt(a *journal.Account) journal.Instant {
 	for age, cost := range w.Costs {
 		if left -= cost; left <= 0 {
 			end := w.Newest.Add(time.Duration(1-age) * w.Interval)
-			return min(end, w.Refunded).Add(b.Per)
+			return min(end, w.Refunded.Add(b.surplusLife())).Add(b.Per)
 		}
 	}
 	return 0

@@ -164,6 +164,15 @@ func budgetOfQueue(l *config.Limits) budget {
 // pacedBudget returns the budget for a rate per minute that holds one second's refill.
 func pacedBudget(r config.CostRate) budget { return budget{r, max(r.Cost/60, 1)} }
 
+// surplusLife returns how long a refund may keep the balance above the capacity. A paced budget is smaller than many
+// estimates, so it would otherwise lose most of each refund before the waiting jobs could spend it.
+func (b budget) surplusLife() time.Duration {
+	if b.Per == time.Minute && b == pacedBudget(b.CostRate) {
+		return time.Second
+	}
+	return 0
+}
+
 func budgetOfPlan(p *config.Plan) budget { return budget{p.CostRate, p.CostBurst} }
 
 // capacity returns the most that the budget can hold. That is one period's allowance, unless it has a burst.
@@ -176,12 +185,21 @@ func (b budget) spend(a *journal.Account, now journal.Instant, cost int64) {
 		return
 	}
 	refilled, _ := mulDiv(max(int64(now-a.SpentAt), 0), b.Cost, int64(b.Per))
-	if refilled >= a.Spent {
+	switch {
+	case a.Spent < 0 && now.Sub(a.SpentAt) < b.surplusLife(): // a full budget does not refill
+		if cost < 0 || a.Spent+cost >= 0 {
+			a.SpentAt = now
+		}
+	case refilled >= a.Spent:
 		a.Spent, a.SpentAt = 0, now
-	} else {
+	default:
 		a.Spent, a.SpentAt = a.Spent-refilled, b.refilledAt(a, refilled) // SpentAt lags behind now, which preserves the fraction of a unit
 	}
-	a.Spent = min(max(a.Spent+cost, 0), saturated)
+	least := int64(0)
+	if b.surplusLife() > 0 {
+		least = b.capacity() - b.Cost
+	}
+	a.Spent = min(max(a.Spent+cost, least), saturated)
 	a.Budget, a.BudgetPer, a.BudgetBurst = b.Cost, b.Per, b.burst
 }
 
@@ -216,7 +234,7 @@ func (b budget) adapt(a *journal.Account, now journal.Instant) bool {
 func (b budget) remaining(a journal.Account, now journal.Instant) int64 {
 	b.adapt(&a, now)
 	b.spend(&a, now, 0)
-	return b.capacity() - a.Spent
+	return b.capacity() - max(a.Spent, 0)
 }
 
 // nextStartAt returns the earliest time at which a job can start. That needs a positive balance, and room within the bound
@@ -234,7 +252,7 @@ func (b budget) refilledAt(a *journal.Account, cost int64) journal.Instant {
 	if b.Cost == 0 {
 		return 0
 	}
-	d, rest := mulDiv(cost, int64(b.Per), b.Cost)
+	d, rest := mulDiv(max(cost, 0), int64(b.Per), b.Cost)
 	return a.SpentAt.Add(time.Duration(d + min(rest, 1)))
 }
 
