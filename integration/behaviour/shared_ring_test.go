@@ -75,6 +75,36 @@ func TestABatchOfSeveralTenantsFillsASharedRingEvenly(t *testing.T) {
 	})
 }
 
+func TestOneBatchSparesASmallTenantOfASharedRing(t *testing.T) {
+	for i := range 2 {
+		harness.RunVirtually(t, fmt.Sprint("through agent ", i), func(t *testing.T) {
+			a := startJobsQueue(t, "fair_share: {storage: true}, limits: {max_messages: 20, overflow: ring}").At(i)
+			a.Batch("jobs", harness.BatchJobs(5, "b", harness.BatchJob{Key: "b"})...)
+			a.Batch("jobs", harness.BatchJobs(300, "a", harness.BatchJob{Key: "a"})...)
+			waiting := listWaiting(a)
+			harness.Equal(t, "the jobs of each tenant", fmt.Sprint(strings.Count(waiting, "a"), strings.Count(waiting, "b")), "15 5")
+		})
+	}
+}
+
+func TestARetryTakesRoomOnlyFromAnotherTenantsFlood(t *testing.T) {
+	harness.Virtually(t, func(t *testing.T) {
+		a := startJobsQueue(t, sharedRing).At(1)
+		for _, key := range []string{"a", "b", "b"} {
+			a.Publish("jobs", key+"-failed", api.HeaderKey, key)
+			a.SettleOne(a.App("main").Hold(1)[0], api.Settlement{Result: api.Reject})
+		}
+		a.AwaitDead("jobs", 3)
+		a.Batch("jobs", harness.BatchJobs(12, "a", harness.BatchJob{Key: "a"})...)
+		harness.WantText(t, a.MustRun("dead", "retry", "jobs", "--key", "b"), `"retried":2`)
+		before := listWaiting(a)
+		harness.Equal(t, "the retried jobs", strings.Count(before, "b-failed"), 2)
+		_, _, code := harness.Command(t, a, "dead", "retry", "jobs", "--key", "a")
+		harness.Equal(t, "the exit code of the flooding tenant's own retry", code, 1)
+		harness.Equal(t, "the waiting jobs", listWaiting(a), before)
+	})
+}
+
 func TestARingStillSharesItsBytes(t *testing.T) {
 	harness.Virtually(t, func(t *testing.T) {
 		a := startJobsQueue(t, "fair_share: {storage: true}, limits: {max_messages: 90, max_bytes: 1MiB, overflow: ring}").At(1)

@@ -106,10 +106,12 @@ func (c *Client) enterAndWait(ctx context.Context, q config.Queue, m *nats.Msg) 
 	return wire.Await(ctx, func(done func(wire.PubAck, error)) { c.enterWith(&q, rulesOf(&q), m, done) })
 }
 
-// enterDeadLetter is like enterAndWait, for a dead letter that is retried.
+// enterDeadLetter is like enterAndWait, for a dead letter that is retried. In a shared ring, it takes room back from a
+// tenant beyond its share, whose flood would otherwise block every retry.
 func (c *Client) enterDeadLetter(ctx context.Context, q config.Queue, m *nats.Msg) (wire.PubAck, error) {
-	q.Limits.Overflow = config.OverflowReject
-	return wire.Await(ctx, func(done func(wire.PubAck, error)) { c.enterWith(&q, retryRulesOf(&q), m, done) })
+	rules := retryRulesOf(&q)
+	rules.Evict, rules.Reclaims = false, storage.HoldsWholeRing(&q)
+	return wire.Await(ctx, func(done func(wire.PubAck, error)) { c.enterWith(&q, rules, m, done) })
 }
 
 // tokenOf returns the encoded tenant key of m, which is the last token of its subject.
@@ -124,7 +126,7 @@ type leaderAdapter struct {
 
 // MakeRoom asks the queue's leader to free the requested capacity, and calls done with the outcome. It does not block.
 func (r leaderAdapter) MakeRoom(s lanes.CapacityRequest, done func(lanes.CapacityResult)) {
-	need := queue.Newcomer{Line: s.Subject, Messages: s.Messages, Bytes: s.Bytes, SameLine: s.SameSubject, SameKey: s.SameTenant, Lines: s.Subjects}
+	need := queue.Newcomer{Line: s.Subject, Messages: s.Messages, Bytes: s.Bytes, SameLine: s.SameSubject, SameKey: s.SameTenant, Lines: s.Subjects, Reclaims: s.Reclaims}
 	r.c.Room(r.queue, leader.Room{Newcomer: need, Evict: s.Evict}, func(a *leader.Answer) {
 		if a != nil {
 			r.c.publisherOf(r.queue).Meter.SetWholeCount(a.WholeRing)

@@ -39,7 +39,7 @@ type evictor struct {
 type capacityRequest struct {
 	Room
 	reply func(*Answer)
-	last  uint64 // the stream's last sequence when no job could be evicted; 0 if not fetched
+	last  uint64 // the stream's last sequence at the first call of isCaughtUpFor; 0 if not fetched
 	busy  bool   // a stream request or a timer is pending
 }
 
@@ -62,9 +62,13 @@ func (l *leader) freeCapacity() {
 			l.capacityRequests = l.capacityRequests[1:]
 			r.reply(l.roomAnswer(why))
 		}
-		if !r.Evict {
+		fromLargest := l.q.EvictsFromLargest(r.Newcomer)
+		if reclaims := r.Reclaims && fromLargest && storage.HoldsWholeRing(l.q.Definition()); !r.Evict && !reclaims {
 			refused(Full)
 			continue
+		}
+		if fromLargest && !l.isCaughtUpFor(r) { // the jobs that have filled the queue may still be unread
+			return
 		}
 		victims, verdict := l.q.Evictable(l.w.Now(), r.Newcomer)
 		switch verdict {
@@ -84,10 +88,9 @@ func (l *leader) freeCapacity() {
 	}
 }
 
-// isCaughtUpFor reports whether the leader knows enough to refuse a publisher's request for capacity, after finding no
-// job to evict. The leader must first know of every message that was in the stream at that point, because a message
-// that it does not know of yet might be evictable. If the result is false, leader.freeCapacity is scheduled to run
-// again.
+// isCaughtUpFor reports whether the leader knows every message that was in the stream at its first call for r. An unknown
+// message might be evictable, or make its tenant the largest. If the result is false, leader.freeCapacity is scheduled to
+// run again.
 func (l *leader) isCaughtUpFor(r *capacityRequest) bool {
 	if r.last > 0 && l.q.Known() >= r.last {
 		return true

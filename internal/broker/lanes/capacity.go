@@ -34,6 +34,7 @@ type CapacityRequest struct {
 	SameSubject     bool   // only removing messages on that subject helps
 	SameTenant      bool   // removing any messages of that subject's tenant helps; SameSubject is set too
 	Evict           bool   // waiting jobs may be evicted
+	Reclaims        bool   // see [Rules]
 	// Subjects has the subject of each write, if there are several and tenants share the stream. The leader may then make
 	// room for only the first few.
 	Subjects []string
@@ -166,7 +167,7 @@ func (p *Path) nextBatch(list *waitList, lane string) []*write {
 func (p *Path) canBatch(a, b *write) bool {
 	levelA, _, _ := strings.Cut(p.subjectOf(a), ".")
 	levelB, _, _ := strings.Cut(p.subjectOf(b), ".")
-	return levelA == levelB && a.rules.Share == b.rules.Share && !a.alone && !b.alone && !headers.HasWindow(a.msg.Header) && !headers.HasWindow(b.msg.Header)
+	return levelA == levelB && a.rules.Share == b.rules.Share && a.rules.Evict == b.rules.Evict && !a.alone && !b.alone && !headers.HasWindow(a.msg.Header) && !headers.HasWindow(b.msg.Header)
 }
 
 func (p *Path) subjectOf(w *write) string { return strings.TrimPrefix(w.msg.Subject, p.prefix) }
@@ -274,8 +275,8 @@ func (p *Path) requeueSingly(list *waitList, batch []*write) {
 // NoAnswer after leaderTimeout.
 func (p *Path) requestCapacity(batch []*write) CapacityResult {
 	first := batch[0]
-	s := CapacityRequest{Subject: p.subjectOf(first), Messages: len(batch), Evict: first.rules.Evict}
-	if len(batch) > 1 && s.Evict && first.rules.Share != 0 {
+	s := CapacityRequest{Subject: p.subjectOf(first), Messages: len(batch), Evict: first.rules.Evict, Reclaims: first.rules.Reclaims}
+	if len(batch) > 1 && (s.Evict || s.Reclaims) && first.rules.Share != 0 {
 		for _, w := range batch {
 			s.Subjects = append(s.Subjects, p.subjectOf(w))
 		}

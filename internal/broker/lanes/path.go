@@ -21,6 +21,7 @@ type Rules struct {
 	Terms    groupcommit.WriteOptions
 	MaxBytes int64 // the queue's size limit; 0 if the definition has none
 	Evict    bool  // waiting jobs may be evicted when the queue is full
+	Reclaims bool  // without Evict, jobs of other tenants beyond their shares may still be evicted
 	// Share is the tenant's pressure from which the write is refused, or 0 if tenants do not share the stream. If they do,
 	// each lane must be one tenant.
 	Share storage.Pressure

@@ -22,6 +22,9 @@ type Newcomer struct {
 	SameKey bool `json:"same_key,omitempty"`
 	// Lines has the subject of each message, if there are several. A leader may make room for only the first few.
 	Lines []string `json:"lines,omitempty"`
+	// Reclaims is for a message that may evict only where [storage.HoldsWholeRing], and only from another tenant that is
+	// beyond its share.
+	Reclaims bool `json:"reclaims,omitempty"`
 }
 
 // Verdict is the result of searching for jobs to evict from a full queue.
@@ -62,7 +65,7 @@ func (q *Queue) Evictable(now time.Time, n Newcomer) ([]*Message, Verdict) {
 }
 
 func (q *Queue) chooseVictims(n Newcomer) ([]*Message, Verdict) {
-	if q.def.FairShare.Storage && q.def.Limits.MaxMessages > 0 && !n.SameLine && n.Bytes == 0 {
+	if q.EvictsFromLargest(n) {
 		return q.evictShared(n)
 	}
 	at := AddressOf(&q.def, n.Line)

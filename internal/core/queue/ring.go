@@ -17,6 +17,7 @@ type ringPlan struct {
 	byKey      map[string]*ringTenant
 	population int // the tenants that have jobs
 	capacity   int
+	reclaims   bool // see [Newcomer]
 }
 
 // ringTenant is a tenant as a plan sees it.
@@ -36,6 +37,11 @@ func (t *ringTenant) lowest() int {
 	return level
 }
 
+// EvictsFromLargest reports whether the tenants' sizes decide which jobs are evicted for n.
+func (q *Queue) EvictsFromLargest(n Newcomer) bool {
+	return q.def.FairShare.Storage && q.def.Limits.MaxMessages > 0 && !n.SameLine && n.Bytes == 0
+}
+
 // evictShared chooses the victims for the new jobs of n, or for the first few of them.
 func (q *Queue) evictShared(n Newcomer) ([]*Message, Verdict) {
 	lines := n.Lines
@@ -43,6 +49,7 @@ func (q *Queue) evictShared(n Newcomer) ([]*Message, Verdict) {
 		lines = slices.Repeat([]string{n.Line}, max(n.Messages, 1))
 	}
 	plan, planned := q.newRingPlan(lines), 0
+	plan.reclaims = n.Reclaims
 	for planned < len(lines) && plan.add(AddressOf(&q.def, lines[planned])) {
 		planned++
 	}
@@ -69,6 +76,9 @@ func (q *Queue) evictShared(n Newcomer) ([]*Message, Verdict) {
 // evictWithoutLarger chooses the victims if no tenant that is as large as that of the first new job has a job to give. Tenants
 // within their share then follow the rule of any ring. A larger one is refused, because it would push smaller ones out.
 func (q *Queue) evictWithoutLarger(plan *ringPlan, n Newcomer, lines []string) ([]*Message, Verdict) {
+	if n.Reclaims {
+		return nil, AllInHand
+	}
 	first := AddressOf(&q.def, lines[0])
 	if own := plan.byKey[first.Key]; own.size+1 > plan.share(own) {
 		if own.lowest() >= 0 {
@@ -143,7 +153,7 @@ func (p *ringPlan) add(job Address) bool {
 		return t.size
 	}
 	for _, t := range p.tenants {
-		mayEvict := t.lowest() >= job.Level || t.lowest() >= 0 && t != own && t.size > share
+		mayEvict := !p.reclaims && t.lowest() >= job.Level || t.lowest() >= 0 && t != own && t.size > share
 		if !mayEvict || sizeOf(t) < max(sizeOf(own), 2) {
 			continue
 		}
