@@ -175,7 +175,8 @@ func TestOpenAPIHasEveryCode(t *testing.T) {
 	if got := sorted(enum(t, d, "Status")); !slices.Equal(got, sorted(statuses)) {
 		t.Errorf("settlement statuses %q, want %q", got, statuses)
 	}
-	asCodes := slices.DeleteFunc(slices.Clone(statuses), func(s string) bool { return s == string(api.StatusOK) })
+	// A lone settlement that is invalid gets bad_request.
+	asCodes := slices.DeleteFunc(slices.Clone(statuses), func(s string) bool { return s == string(api.StatusOK) || s == string(api.StatusInvalid) })
 	if got, want := sorted(enum(t, d, "Code")), sorted(append(slices.Clone(codes), asCodes...)); !slices.Equal(got, want) {
 		t.Errorf("codes %q, want %q", got, want)
 	}
