@@ -38,7 +38,7 @@ func inVirtualApp(t *testing.T, pingStatus int64, test func(*virtualApp)) {
 		listener := memnet.Listen(1 << 20)
 		server := &http.Server{Handler: a}
 		go func() { _ = server.Serve(listener) }()
-		defer server.Close()
+		defer func() { _ = server.Close() }()
 		a.Poster = newTestPoster(t, t.Context(), "http://app/jobs", &a.warnings)
 		a.app.dial = func(context.Context, string, string) (net.Conn, error) { return listener.Dial() }
 		go a.health.supervise(t.Context(), func(allowed bool) { a.note(fmt.Sprint("pulls=", allowed)) })
