@@ -66,6 +66,16 @@ func (r *stepRun) stateOfWait(name string, timeout time.Duration) (wait api.Sign
 	case outcome != nil:
 		return api.SignalWait{Value: outcome}, nil
 	}
+	r.mu.Lock()
+	if r.timeouts == nil {
+		r.timeouts = map[stepName]time.Duration{}
+	}
+	r.timeouts[stepName{name: name, signal: true}] = timeout
+	r.mu.Unlock()
+	return r.askAboutWait(name, timeout)
+}
+
+func (r *stepRun) askAboutWait(name string, timeout time.Duration) (wait api.SignalWait, err error) {
 	query := url.Values{"timeout": {max(timeout, 0).String()}}
 	err = r.agent.ask("/signals/"+url.PathEscape(name)+"/wait?"+query.Encode(), &wait)
 	return wait, err

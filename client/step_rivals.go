@@ -3,6 +3,7 @@ package client
 import (
 	"cmp"
 	"context"
+	"maps"
 	"math"
 	"time"
 )
@@ -11,6 +12,9 @@ import (
 
 // The bounds of the time after which a call looks for its rivals again. Waking every held step at each change would be quadratic.
 const shortestPoll, longestPoll = time.Millisecond, 50 * time.Millisecond
+
+// stepsPerQuestion is the length of a list of steps that costs about as much as a question about one wait.
+const stepsPerQuestion = 10
 
 // rivalry is the part of turns that orders steps against timers.
 type rivalry struct {
@@ -46,17 +50,17 @@ func (t *turns) addStep(id stepName, p place) {
 	}
 }
 
-// isUndecided reports whether a step is newer than the list of steps, and a timer under way may have ended before it.
-func (t *turns) isUndecided(id stepName, now time.Time) bool {
+// undecided returns the timers under way that may have ended before a step, if that is newer than the list of steps.
+func (t *turns) undecided(id stepName, now time.Time) (timers []stepName) {
 	if t.steps[id].index != math.MaxInt {
-		return false
+		return nil
 	}
 	for other, timer := range t.underWay {
 		if timer && !t.pending[other].at.After(now) {
-			return true
+			timers = append(timers, other)
 		}
 	}
-	return false
+	return timers
 }
 
 // waitForRivals returns when a step or a timer should ask again, or 0 once the earlier calls of the other sort have returned.
@@ -119,9 +123,34 @@ func (t *turns) noteWinner(own *turn, now time.Time, branched bool) {
 	t.winners[timer], t.timerWon = turn{branch: own.branch, arrived: now}, timer
 }
 
+// placeStep reads the job's steps again if a timer may have ended before a new step. In a long run, it first asks whether
+// the waits are still open, because a list for each step would be quadratic.
+func (r *stepRun) placeStep(id stepName) error {
+	r.reading.Lock()
+	defer r.reading.Unlock()
+	r.mu.Lock()
+	timers, timeouts := r.turns.undecided(id, time.Now()), maps.Clone(r.timeouts)
+	isLong := len(timers)*stepsPerQuestion <= len(r.turns.ended)
+	r.mu.Unlock()
+	for _, timer := range timers {
+		timeout, isWait := timeouts[timer]
+		if !isWait || !isLong {
+			return r.readSteps()
+		}
+		wait, err := r.askAboutWait(timer.name, timeout)
+		if err != nil {
+			return err
+		}
+		if wait.TimedOut || wait.Value != nil {
+			return r.readSteps()
+		}
+	}
+	return nil
+}
+
 // awaitRivals blocks a step that is stored until the timers with earlier outcomes have returned.
 func (r *stepRun) awaitRivals(ctx context.Context, own *turn) error {
-	if err := r.refresh(own.id); err != nil {
+	if err := r.placeStep(own.id); err != nil {
 		return r.abort(stepError(own.id.name, err))
 	}
 	r.mu.Lock()

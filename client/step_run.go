@@ -33,6 +33,7 @@ type stepRun struct {
 
 	mu         sync.Mutex
 	stored     map[stepName]json.RawMessage // the steps and outcomes that have been read
+	timeouts   map[stepName]time.Duration   // of the waits under way that have asked the agent
 	turns      turns
 	waiting    int               // the calls of WaitFor that are under way
 	names      map[stepName]bool // the names that this run has used
@@ -117,6 +118,7 @@ func (r *stepRun) end(id stepName) {
 	r.active--
 	if id.signal {
 		r.waiting--
+		delete(r.timeouts, id)
 	}
 	delete(r.turns.underWay, id)
 	if r.names[id] { // otherwise the name may be used again

@@ -202,15 +202,13 @@ func (r *stepRun) awaitTurn(ctx context.Context, own *turn) error {
 
 func (r *stepRun) hasBranchesLocked() bool { return r.branched || r.active > 1 }
 
-// refresh reads the job's steps again if a call's outcome is newer than their list, because a rival may have come before it.
+// refresh reads the job's steps again if a timer's outcome is newer than their list, because a rival may have come before it.
 func (r *stepRun) refresh(id stepName) error {
 	r.reading.Lock()
 	defer r.reading.Unlock()
 	r.mu.Lock()
 	needed := r.hasBranchesLocked() && !r.turns.knows(id)
-	if !r.turns.underWay[id] {
-		needed = r.turns.isUndecided(id, time.Now())
-	} else if !id.signal {
+	if !id.signal {
 		needed = r.waiting > 0 && r.turns.pending[id].at.After(r.readAt)
 	}
 	r.mu.Unlock()

@@ -67,6 +67,8 @@ class StepRun {
   /** @type {Map<string, Set<() => void>>} by label, what tells a held call that it is the first now; waking all would be quadratic */
   #turnWakers = new Map();
   #waiting = 0; // the calls of waitFor that are under way
+  /** @type {Map<string, () => Promise<{ until?: number } | undefined>>} by label, what asks for the state of a wait */
+  #questions = new Map();
   /** @type {Set<string>} */
   #names = new Set();
   /** @type {Set<Promise<void>>} the calls of step and sleep that are under way */
@@ -120,8 +122,7 @@ class StepRun {
         }
       });
       const label = labelOf('step', name);
-      const isStale = () => this.#turns.isUndecided(label, unixNow());
-      if (isStale()) await this.#refresh(name, isStale);
+      if (this.#turns.undecided(label, unixNow()).length > 0) await this.#refresh(name, () => this.#mayHaveLost(label));
       await this.#awaitRivals(label);
       return stored;
     });
@@ -134,7 +135,9 @@ class StepRun {
         const { value = null, until } = await this.#orAbort(async () => {
           const timeout = waitTimeout(name, options ?? {});
           await this.#read(name); // the store reads the decided waits with the steps
-          return this.#host?.store.wait(name, timeout);
+          const ask = async () => this.#host?.store.wait(name, timeout);
+          this.#questions.set(labelOf('signal', name), ask);
+          return ask();
         }) ?? {};
         if (until === undefined) {
           const result = value === null ? null : await this.#orAbort(() => validateStored(options.schema, value, (problem) => rejectSignal(name, problem)));
@@ -262,10 +265,25 @@ class StepRun {
   }
 
   /**
-   * Reads the job's steps again, unless an earlier read that is under way makes that needless.
-   * @type {(name: string, isStale: () => boolean) => Promise<void>}
+   * Resolves with whether a timer may have ended before a new step. In a long run, it asks whether the waits are still open, because a list
+   * for each step would be quadratic.
+   * @type {(label: string) => Promise<boolean>}
    */
-  #refresh(name, isStale) { return this.#refreshed = this.#refreshed.then(async () => { if (isStale()) await this.#readSteps(name); }); }
+  async #mayHaveLost(label) {
+    const timers = this.#turns.undecided(label, unixNow());
+    if (!this.#turns.isCheaperToAsk(timers.length)) return true;
+    for (const timer of timers) {
+      const ask = this.#questions.get(timer);
+      if (!ask || (await this.#orAbort(ask))?.until === undefined) return true;
+    }
+    return false;
+  }
+
+  /**
+   * Reads the job's steps again, unless an earlier read that is under way makes that needless.
+   * @type {(name: string, isStale: () => boolean | Promise<boolean>) => Promise<void>}
+   */
+  #refresh(name, isStale) { return this.#refreshed = this.#refreshed.then(async () => { if (await isStale()) await this.#readSteps(name); }); }
 
   /**
    * Keeps a sleep or a wait pending while other branches can go on, and then pauses the job. It resolves if its time comes while a step is under

@@ -4,6 +4,8 @@
 // The design notes of the clients have the rules.
 const { unixTime } = require('./waking.js');
 
+const STEPS_PER_QUESTION = 10; // the length of a list of steps that costs about as much as a question about one wait
+
 /** @typedef {{ at: number, index: number }} Place an outcome's Unix time, and its position among the stored steps, which breaks ties */
 
 /** @type {(what: 'step' | 'signal', name: string) => string} */
@@ -62,12 +64,19 @@ class Turns {
   }
 
   /**
-   * Reports whether a step is newer than the list of steps, and a timer under way may have ended before this Unix time.
-   * @type {(label: string, now: number) => boolean}
+   * Returns the timers under way that may have ended before this Unix time, if the step is newer than the list of steps.
+   * @type {(label: string, now: number) => string[]}
    */
-  isUndecided(label, now) {
-    return this.#steps.get(label)?.index === Infinity && [...this.#underWay].some(([other, timer]) => timer && (this.#pending.get(other)?.at ?? 0) <= now);
+  undecided(label, now) {
+    if (this.#steps.get(label)?.index !== Infinity) return [];
+    return [...this.#underWay].filter(([other, timer]) => timer && (this.#pending.get(other)?.at ?? 0) <= now).map(([other]) => other);
   }
+
+  /**
+   * Reports whether questions about this many waits cost less than the list of steps.
+   * @type {(waits: number) => boolean}
+   */
+  isCheaperToAsk(waits) { return waits * STEPS_PER_QUESTION <= this.#ended.size; }
 
   /**
    * Returns the label of the oldest stored step that has not been called. All calls must have ended.

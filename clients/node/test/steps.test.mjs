@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { afterEach, beforeEach, test } from 'node:test';
-import { job, jobs, publish, Reject, Snooze, work } from 'fairlead';
+import { job, jobs, publish, Reject, signal, Snooze, work } from 'fairlead';
 import { FakeAgent, message } from 'fairlead/testing';
 
 let agent;
@@ -343,4 +343,18 @@ test('the message of a test runs steps without an agent', async () => {
   await got.sleep('nap', '1h');
   assert.deepEqual([await got.step('a', () => new Date(0)), await got.shouldGiveWay()], ['1970-01-01T00:00:00.000Z', false]);
   await assert.rejects(got.step('a', ignore), /already used/);
+});
+
+test('steps beside an open wait do not each read the list, and its signal still wins', async () => {
+  const asked = gate();
+  const methods = intercept((method) => { if (method === 'POST') asked.open(); });
+  let winner;
+  await run(async (got) => {
+    const cancelled = got.waitFor('cancel', { timeout: '1h' });
+    await got.step('0', () => asked.opened);
+    for (let page = 1; page < 59; page++) await got.step(`${page}`, ignore);
+    winner = await Promise.race([got.step('last', async () => { await signal('jobs', 'cancel', 'cancelled', { id: 'first' }); }), cancelled]);
+  });
+  // The run reads at its start, after each of the first ten steps, and once the signal has come.
+  assert.deepEqual([results(), winner, methods.filter((method) => method === 'GET').length], ['ack', 'cancelled', 12]);
 });

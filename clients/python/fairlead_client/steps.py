@@ -70,6 +70,7 @@ class Steps:
         self._changed = threading.Condition(self._lock)  # guards what follows
         self._wakers: dict[Call, Callable[[], object]] = {}  # each tells a held call that it is the first now; waking all would be quadratic
         self._turns = Turns()
+        self._timeouts: dict[Call, float] = {}  # of the waits, in seconds
         self._used: set[Call] = set()
         self._under_way: set[Call] = set()
         self._sleeping: set[Call] = set()  # the sleeps and waits that are blocked on other branches
@@ -345,7 +346,9 @@ class Steps:
         schema = self._schema(call, annotation)
         self._load(call)  # the store reads the decided waits with the steps
         with self._failing(call):
-            answer = self._store.wait(call.name, _wait_timeout(call, timeout))
+            with self._changed:
+                seconds = self._timeouts[call] = _wait_timeout(call, timeout)
+            answer = self._store.wait(call.name, seconds)
             if "value" not in answer:
                 return None, None if answer.get("timed_out") else unix_time(answer["until"])
         try:
@@ -462,15 +465,23 @@ class Steps:
         """Report whether a call's outcome is newer than the list of steps, and a rival may have come before it."""
         with self._changed:
             if self._turns.is_step(call):
-                return self._turns.is_undecided(call, over_at)
+                return bool(self._turns.undecided(call, over_at))
             if call.kind == "signal":
                 return self._has_branches() and not self._turns.knows(call)
             return over_at > self._read_at and any(other.kind == "signal" for other in self._under_way)
 
     def _refresh(self, call: Call, over_at: float) -> None:
         with self._reading, self._failing(call):
-            if self._is_stale(call, over_at):
+            if self._is_stale(call, over_at) and not self._has_only_open_rivals(call, over_at):
                 self._read_steps()
+
+    def _has_only_open_rivals(self, call: Call, now: float) -> bool:
+        """Ask whether a new step's rivals are all waits that are still open. In a long run, a list for each step would be quadratic."""
+        with self._changed:
+            timeouts = [(timer.name, self._timeouts.get(timer)) for timer in self._turns.undecided(call, now)]
+            if not timeouts or not self._turns.is_cheaper_to_ask(len(timeouts)):
+                return False
+        return all(timeout is not None and "until" in self._store.wait(name, timeout) for name, timeout in timeouts)
 
     async def _refresh_async(self, call: Call, over_at: float) -> None:
         if self._is_stale(call, over_at):

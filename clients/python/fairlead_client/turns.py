@@ -19,6 +19,7 @@ LONE_GRACE = 0.02  # otherwise; it lets a branch that has just been started reac
 HEAD_START = 0.1  # seconds in which the winner of a race can report its result, before the next sleep or wait ends
 # The bounds of the seconds after which a call looks for its rivals again. Waking every held step at each change would be quadratic.
 SHORTEST_POLL, LONGEST_POLL = 0.001, 0.05
+STEPS_PER_QUESTION = 10  # the length of a list of steps that costs about as much as a question about one wait
 
 
 class Call(NamedTuple):
@@ -78,10 +79,15 @@ class Turns:
         """Report whether a call is under way, and is no timer."""
         return call in self._callers and call not in self._timers
 
-    def is_undecided(self, call: Call, now: float) -> bool:
-        """Report whether a step is newer than the list of steps, and a timer under way may have ended before this Unix time."""
-        is_new = call in self._steps and self._steps[call][1] == math.inf
-        return is_new and any(not self.knows(timer) or self._pending[timer][0] <= now for timer in self._timers)
+    def undecided(self, call: Call, now: float) -> list[Call]:
+        """Return the timers under way that may have ended before this Unix time, if the call is a step that is newer than the list of steps."""
+        if call not in self._steps or self._steps[call][1] != math.inf:
+            return []
+        return [timer for timer in self._timers if not self.knows(timer) or self._pending[timer][0] <= now]
+
+    def is_cheaper_to_ask(self, waits: int) -> bool:
+        """Report whether questions about this many waits cost less than the list of steps."""
+        return waits * STEPS_PER_QUESTION <= len(self._ended)
 
     def skipped(self) -> Call | None:
         """Return the oldest stored step that has not been called. All calls must have ended."""

@@ -410,6 +410,24 @@ class TestAsync(Case):
             self.assertIn(reason, self.first.reason)
 
 
+class TestRaces(Case):
+    def test_steps_beside_an_open_wait_do_not_each_read_the_list(self):
+        asked, ask, got = threading.Event(), self.agent.wait_for_signal, []
+        self.agent.wait_for_signal = lambda *given: asked.set() or ask(*given)
+
+        def handle(message):
+            with ThreadPoolExecutor() as pool:
+                cancelled = pool.submit(message.wait_for, "cancel", 3600)
+                message.step("0", lambda: asked.wait(PATIENCE))
+                for page in range(1, 59):
+                    self.step(message, str(page))
+                message.step("last", lambda: fl.signal("q", "cancel", "cancelled", seq=message.seq).seq)
+                got.extend([self.agent.calls["read"], cancelled.result()])
+
+        # The run reads at its start, after each of the first ten steps, and once the signal has come.
+        self.assertEqual((self.work(handle), got), (["ack"], [12, "cancelled"]))
+
+
 class TestWithoutAgent(unittest.TestCase):
     def test_a_message_resumes_from_a_dictionary(self):
         def handle(message):

@@ -40,6 +40,24 @@ class StepsTest < Minitest::Test
     assert_equal [%w[nack ack], %w[a b flaky new flaky], %w[newnew b a]], [settled.map(&:result), @ran, settled.last.output]
   end
 
+  def test_steps_beside_an_open_wait_do_not_each_read_the_list
+    reads = 0
+    asked = Queue.new
+    settled = settle do |message|
+      store = message.step_run.instance_variable_get(:@store)
+      store.define_singleton_method(:read) { |*given| (reads += 1) && super(*given) }
+      store.define_singleton_method(:wait) { |*given| super(*given).tap { asked << true } }
+      cancelled = Thread.new { message.wait_for("cancel", timeout: 3600) }
+      message.step("0") { asked.pop }
+      (1..58).each { |page| note(message, page.to_s) }
+      message.step("last") { @agent.signal("q", "cancel", "cancelled", seq: message.seq) && nil }
+      message.output = [reads, cancelled.value]
+    end
+
+    # The run reads at its start, after each of the first ten steps, and once the signal has come.
+    assert_equal([["ack", [12, "cancelled"]]], settled.map { |one| [one.result, one.output] })
+  end
+
   def test_a_value_is_the_same_in_the_first_run_and_on_replay
     seen = []
     settle do |message|

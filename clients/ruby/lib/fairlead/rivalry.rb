@@ -7,6 +7,7 @@ module Fairlead
       # The bounds of the seconds after which a call looks for its rivals again.
       SHORTEST_POLL = 0.001
       LONGEST_POLL = 0.05
+      STEPS_PER_QUESTION = 10 # the length of a list of steps that costs about as much as a question about one wait
 
       # Records that a call has begun.
       def enter(call, timer:)
@@ -19,10 +20,15 @@ module Fairlead
         @steps[call] = [time, index] unless @ended[call] || @under_way[call]
       end
 
-      # Whether a step is newer than the list of steps, and a timer under way may have ended before it.
-      def undecided?(call, now)
-        @steps.dig(call, 1) == Float::INFINITY && @under_way.any? { |other, timer| timer && (!knows?(other) || @pending[other].first <= now) }
+      # Returns the timers under way that may have ended before a step, if that is newer than the list of steps.
+      def undecided(call, now)
+        return [] unless @steps.dig(call, 1) == Float::INFINITY
+
+        @under_way.select { |other, timer| timer && (!knows?(other) || @pending[other].first <= now) }.keys
       end
+
+      # Whether questions about this many waits cost less than the list of steps.
+      def cheaper_to_ask?(waits) = waits * STEPS_PER_QUESTION <= @ended.size
 
       # Returns the names of the stored steps that have not been called, the oldest first.
       def uncalled = @steps.keys.reject { |call| @under_way.key?(call) }.map(&:last)

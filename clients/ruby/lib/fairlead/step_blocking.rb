@@ -63,12 +63,18 @@ module Fairlead
 
       # Blocks a stored step until the sleeps and waits with earlier outcomes have returned.
       def await_rivals(turn)
-        undecided = -> { @lock.synchronize { @turns.undecided?(turn.call, @store.now) } }
-        or_fault("the job's steps cannot be read") { @reading.synchronize { read_steps if undecided.call } } if undecided.call
+        undecided = -> { @lock.synchronize { @turns.undecided(turn.call, @store.now) } }
+        or_fault("the job's steps cannot be read") { @reading.synchronize { read_steps unless open_waits?(undecided.call) } } if undecided.call.any?
         turn.arrived = Duration.now
         while (wait = @lock.synchronize { time_to_turn(turn, :take_step) }).positive?
           Kernel.sleep(wait)
         end
+      end
+
+      # Asks whether these timers are all waits that are still open. In a long run, a list for each step would be quadratic.
+      def open_waits?(timers)
+        questions = @lock.synchronize { @questions.values_at(*timers) if @turns.cheaper_to_ask?(timers.size) }
+        !questions.nil? && questions.all? { |ask| ask&.call.is_a?(Time) }
       end
 
       # Returns how long a held call should wait before it asks again, or 0 if it may return. The caller holds the lock.

@@ -44,6 +44,7 @@ module Fairlead
       @lock = Monitor.new # guards what follows
       @changed = @lock.new_cond
       @names = {}
+      @questions = {} # what asks for the state of each wait
       @turns = Turns.new
       @errors = [] # what the blocks of steps have raised
       @running = {}.compare_by_identity
@@ -87,7 +88,8 @@ module Fairlead
         turn = step.new_turn
         stored # the store reads the decided waits with the steps
         reason = "waiting for the signal #{step.name.inspect}"
-        while (outcome = or_fault("#{reason} failed") { @store.wait(@message, step.name, Waking.timeout(timeout)) }).is_a?(Time)
+        ask = @lock.synchronize { @questions[step.call] = -> { @store.wait(@message, step.name, Waking.timeout(timeout)) } }
+        while (outcome = or_fault("#{reason} failed", &ask)).is_a?(Time)
           wait_for_branches(step, Pause.new(outcome, "signal", reason))
         end
         await_turn(turn, @store.now)
