@@ -1,6 +1,7 @@
 'use strict';
 const { builtin } = require('./builtin.js');
 const http = builtin('node:http');
+const net = builtin('node:net');
 const { discover } = require('./discovery.js');
 const { FairleadError } = require('./errors.js');
 const { BareCalls, LAST_WORDS } = require('./bare-calls.js');
@@ -112,23 +113,30 @@ function refused(socketPath, status, body) {
   }
 }
 
+/** Reports whether Node's permission model is on, and does not allow sockets. With --permission-audit, they work nonetheless. */
+const lacksNetwork = () => process.permission?.has('net') === false;
+
 /**
- * Returns the error for a process that Node's permission model keeps from all sockets, or nothing.
- * @type {(cause?: unknown) => FairleadError | undefined}
+ * Rejects if Node's permission model keeps this process from the socket. An absent agent is no error.
+ * @type {(configured: string) => Promise<void>}
  */
-function networkDenial(cause) {
-  if (process.permission?.has('net') !== false) return undefined;
-  return new FairleadError('forbidden', "Node's permission model keeps this process from the agent's socket: start Node with --allow-net", { cause });
+async function requireNetwork(configured) {
+  const socketPath = configured || discover();
+  const socket = net.connect(socketPath);
+  const problem = await new Promise((resolve) => { socket.on('connect', resolve).on('error', resolve); });
+  socket.destroy();
+  if (problem?.code === 'ERR_ACCESS_DENIED') throw lost(socketPath, problem);
 }
 
 function lost(socketPath, cause) {
   if (cause instanceof FairleadError) return cause;
-  const denial = cause.code === 'ERR_ACCESS_DENIED' && networkDenial(cause);
-  if (denial) return denial;
+  if (cause.code === 'ERR_ACCESS_DENIED' && lacksNetwork()) {
+    return new FairleadError('forbidden', "Node's permission model keeps this process from the agent's socket: start Node with --allow-net", { cause });
+  }
   const [code, what] = cause.syscall !== 'connect' ? ['outcome_unknown', `the agent did not respond: ${cause.message}`]
     : cause.code === 'EACCES' ? ['forbidden', "this user may not open the socket: check listen.mode in the agent's configuration"]
       : ['no_agent', `no agent answers here (${cause.code}): start one (fairlead run --dev), or set FAIRLEAD_SOCKET to its socket`];
   return new FairleadError(code, `${socketPath}: ${what}`, { cause });
 }
 
-module.exports = { call, duration, exchange, lines, networkDenial, open, pathOf, pools, queuePath };
+module.exports = { call, duration, exchange, lacksNetwork, lines, open, pathOf, pools, queuePath, requireNetwork };

@@ -13,7 +13,7 @@ const { byKind } = require('./kinds.js');
 const { log } = require('./log.js');
 const { around } = require('./middleware.js');
 const { Runner } = require('./runner.js');
-const { duration, networkDenial, pathOf } = require('./socket.js');
+const { duration, lacksNetwork, pathOf, requireNetwork } = require('./socket.js');
 const { milliseconds, refuseOptions } = require('./values.js');
 
 const SIGNALS = ['SIGTERM', 'SIGINT'];
@@ -31,9 +31,8 @@ async function work(capsule, handler, { signal, onError, allFailures, middleware
   const handle = typeof handler === 'function' ? handler : byKind(Array.isArray(handler) ? indexByKind(handler) : handler);
   const settings = checked(capsule, options);
   const wrapped = around(middleware, handle);
+  if (lacksNetwork()) await requireNetwork(settings.socket); // the helper thread could still take jobs, whose calls would all fail
   if (signal?.aborted) return;
-  const denial = networkDenial(); // the helper thread could still take jobs, whose calls would all fail
-  if (denial) throw denial;
   deepenStacks();
   const { port1, port2 } = new MessageChannel();
   const ackMemory = Acks.memoryFor(settings.concurrency);

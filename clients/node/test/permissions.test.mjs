@@ -16,7 +16,8 @@ afterEach(() => agent.stop());
 async function printed(call, ...flags) {
   const script = `const { job, publish, publishBatch, work } = require('fairlead'); ${call}.catch((error) => console.log(error.code, error.message));`;
   const options = { cwd: import.meta.dirname, timeout: 30_000, killSignal: 'SIGKILL' };
-  return (await promisify(execFile)(process.execPath, ['--permission', '--allow-fs-read=*', ...flags, '-e', script], options)).stdout;
+  const model = flags.includes('--permission-audit') ? [] : ['--permission'];
+  return (await promisify(execFile)(process.execPath, [...model, '--allow-fs-read=*', ...flags, '-e', script], options)).stdout;
 }
 
 const worker = `((stop) => work('q', async (got) => { console.log(await got.step('price', () => 17)); stop.abort(); }, { signal: stop.signal }))(new AbortController())`;
@@ -32,4 +33,8 @@ test('without --allow-net, a call names the flag', async () => {
 
 test('with --allow-net, a worker runs steps', async () => {
   assert.equal(await printed(worker, '--allow-net', '--allow-worker'), '17\n');
+});
+
+test('an audit of permissions denies nothing, so a worker runs without --allow-net', async () => {
+  assert.equal(await printed(worker, '--permission-audit'), '17\n');
 });
