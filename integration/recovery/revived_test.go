@@ -111,7 +111,7 @@ func TestAStalledWriteOfADelayedJobRuns(t *testing.T) {
 			leader.RunNext(api.Settlement{Result: api.Ack})
 			distant := harness.StartAgent(t, harness.Settings{ID: "b", NATS: link.URL, YAML: yaml})
 			distant.Publish("q", "in time", api.HeaderDelay, "2s")
-			link.Set(harness.LinkState{ToServer: true})
+			link.Set(harness.LinkState{ToServer: true, Refused: true})
 			_, failure := distant.TryPublish("q", "stalled", api.HeaderDelay, "1s")
 			harness.Equal(t, "the publish got no answer", failure != nil, true)
 			began := time.Now()
