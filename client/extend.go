@@ -109,7 +109,7 @@ func (w *worker) handleExtendResults(sentAt time.Time, answers []api.SettleResul
 			if j := w.held[a.Token]; j != nil {
 				j.extendedAt = sentAt
 			}
-		case api.StatusUnavailable:
+		case api.StatusUnavailable, api.StatusInvalid:
 			again = true
 		default:
 			if j := w.held[a.Token]; j != nil && !j.running && a.Status == api.StatusAlreadySettled {

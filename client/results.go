@@ -132,7 +132,7 @@ func (w *worker) sendResults(ctx context.Context) {
 }
 
 // handleSettleResults processes the agent's response to the results of jobs. It retries a result whose status is
-// unavailable, and stops tracking the other jobs. A job that is missing from answers was settled successfully.
+// unavailable or invalid, and stops tracking the other jobs. A job that is missing from answers was settled successfully.
 func (w *worker) handleSettleResults(jobs []*job, answers []api.SettleResult) {
 	status := make(map[string]api.Status, len(answers))
 	for _, a := range answers {
@@ -140,7 +140,8 @@ func (w *worker) handleSettleResults(jobs []*job, answers []api.SettleResult) {
 	}
 	for _, j := range jobs {
 		switch s := status[j.Token]; s {
-		case api.StatusUnavailable:
+		case api.StatusUnavailable, api.StatusInvalid:
+			j.sendAlone = j.sendAlone || s == api.StatusInvalid // the agent then refuses it; see resend
 			w.retryResults([]*job{j})
 			continue
 		case "", api.StatusOK, api.StatusAlreadySettled, api.StatusCancelled:
@@ -156,7 +157,7 @@ func (w *worker) handleSettleResults(jobs []*job, answers []api.SettleResult) {
 
 // resend queues the results of a failed request again. It returns true if one of them may have caused err.
 //
-// The agent refuses a whole request for one invalid result, so each is then sent alone. An ack that is refused alone loses its
+// If the agent refuses a whole request, each result is then sent alone. An ack that is refused alone loses its
 // output, because the job is done all the same.
 func (w *worker) resend(jobs []*job, err error) bool {
 	switch {

@@ -103,7 +103,9 @@ func TestOneSettlementNeverCostsTheOthers(t *testing.T) {
 						header, _ := plainPost(a, 204, "/v1/"+call, list)
 						harness.Equal(t, "the pull reports a dropped field", header.Get(api.HeaderDropped) == "1", row.dropped != "")
 					} else {
-						_, text := plainPost(a, 200, "/v1/"+call, list)
+						path, began := "/v1/"+strings.Replace(call, "pull", "pull?wait=30s", 1), time.Now()
+						_, text := plainPost(a, 200, path, list)
+						harness.Equal(t, "the time until the answer", time.Since(began).Round(time.Second), 0)
 						if err := json.Unmarshal([]byte(text), &got); err != nil {
 							t.Fatal(err)
 						}

@@ -43,7 +43,7 @@ function encode(list) {
 /**
  * Prepares a refused list for another try, and reports whether one of its entries may explain the refusal.
  *
- * The agent refuses a whole list for one invalid entry, so each is then sent alone. An ack that is refused alone loses its output,
+ * If the agent refuses a whole list, each entry is then sent alone. An ack that is refused alone loses its output,
  * because the job is done all the same.
  * @type {(list: List, problem: { status?: number }) => boolean}
  */

@@ -305,8 +305,9 @@ class Worker {
     list.forEach((entry, i) => {
       const [job, { result }] = entry;
       const status = statusOf(entry, i);
-      if (status === 'unavailable') {
+      if (status === 'unavailable' || status === 'invalid') {
         again = true;
+        job.alone ||= status === 'invalid'; // the agent then refuses it; see isolate
         (result === 'extend' ? this.extended : this.ended).add(job);
       } else if (result !== 'extend' || (job.settlement && status === 'already_settled')) {
         this.settled(job, status);

@@ -220,7 +220,7 @@ class Engine:
         again = []
         with self._changed:
             for (held, settlement), status in zip(results, statuses):
-                if status == "unavailable":
+                if status in ("unavailable", "invalid"):  # a settler deals with an entry that a pull has found invalid
                     again.append((held, settlement))
                     continue
                 if status not in ("ok", "already_settled", "cancelled") and not held.revoked:

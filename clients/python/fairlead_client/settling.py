@@ -35,14 +35,14 @@ class Settler:
     def ask(self, settlements: list[Settlement]) -> list[str]:
         """Return the status of each settlement: unavailable, when the agent is.
 
-        The agent refuses a whole list for one invalid entry, so the list is then split. An ack that is refused alone loses its output,
-        because the job is done all the same.
+        Invalid entries are sent again without the others, and a list that is refused is split. An ack that is refused alone loses its
+        output, because the job is done all the same.
         """
         body = encode(settlements)
         if len(body) > MAX_REQUEST and len(settlements) > 1:
             return self._ask_halves(settlements)
         try:
-            return [result["status"] for result in json.loads(self._connection.call("POST", "/v1/settle", body))["results"]]
+            statuses = [result["status"] for result in json.loads(self._connection.call("POST", "/v1/settle", body))["results"]]
         except FairleadError as refused:
             if refused.status in (400, 413) and len(settlements) > 1:
                 return self._ask_halves(settlements)
@@ -51,6 +51,9 @@ class Settler:
                 rest = {name: value for name, value in settlements[0].items() if name != "output"}
                 return self.ask([{**rest, "output_dropped": True}])
             return [refused.code if 400 <= refused.status < 500 else "unavailable"] * len(settlements)
+        if len(settlements) == 1:
+            return statuses
+        return [self.ask([one])[0] if status == "invalid" else status for one, status in zip(settlements, statuses, strict=True)]
 
     def _ask_halves(self, settlements: list[Settlement]) -> list[str]:
         half = len(settlements) // 2

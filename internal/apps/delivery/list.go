@@ -1,6 +1,10 @@
 package delivery
 
-import "github.com/fairlead/fairlead/agent/api"
+import (
+	"slices"
+
+	"github.com/fairlead/fairlead/agent/api"
+)
 
 // maxMistakes is how many invalid settlements of a list get an explanation. It keeps the response near the request's size.
 const maxMistakes = 100
@@ -35,6 +39,11 @@ func ReadEach(list []Listed) ([]Settlement, error) {
 		return nil, first
 	}
 	return all, nil
+}
+
+// HasInvalid reports whether a settlement of the list will get the status invalid.
+func HasInvalid(list []Settlement) bool {
+	return slices.ContainsFunc(list, func(s Settlement) bool { return s.invalid })
 }
 
 func (l *Listed) parse() (Settlement, error) {

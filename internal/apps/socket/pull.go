@@ -136,6 +136,9 @@ func (x *exchange) handlePull() (any, error) {
 // t.awaitSettlements to a function that waits for them for at most settleTimeout. The results reach the queue's leader
 // before the request for more jobs, so the leader can store both in one journal record.
 func (x *exchange) startSettlements(t *pullParams, list []delivery.Settlement) {
+	if delivery.HasInvalid(list) {
+		t.request.Wait = 0 // the worker must correct that entry before its job's lease ends
+	}
 	done, results, acks := x.Book.BeginForPull(list)
 	t.request.After = done
 	if acks != nil {

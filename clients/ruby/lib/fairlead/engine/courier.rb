@@ -25,13 +25,15 @@ module Fairlead
 
       # Returns the status of each settlement: "unavailable" when the agent is.
       #
-      # The agent refuses a whole list for one invalid entry, so the list is then split. An ack that is refused alone loses its output,
-      # because the job is done all the same.
+      # Invalid entries are sent again without the others, and a list that is refused is split. An ack that is refused alone loses its
+      # output, because the job is done all the same.
       def ask(settlements)
         body = Courier.encode(settlements)
         return ask_halves(settlements) if body.bytesize > MAX_REQUEST && settlements.size > 1
 
-        @connection.call("POST", "/v1/settle", body).json["results"].map { |result| result["status"] }
+        @connection.call("POST", "/v1/settle", body).json["results"].zip(settlements).map do |result, settlement|
+          result["status"] == "invalid" && settlements.size > 1 ? ask([settlement]).first : result["status"]
+        end
       rescue Error => e
         refused(settlements, e)
       end

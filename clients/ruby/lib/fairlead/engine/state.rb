@@ -102,8 +102,9 @@ module Fairlead
       end
 
       # Frees the slots of the jobs whose settlements were answered, and returns the settlements that have to be sent again.
+      # A courier deals with one that a pull has found invalid.
       def confirm(settlements, statuses)
-        again, answered = settlements.zip(statuses).partition { |_, status| status == "unavailable" }
+        again, answered = settlements.zip(statuses).partition { |_, status| %w[unavailable invalid].include?(status) }
         change do
           answered.each do |settlement, status|
             job = held.delete(settlement[:token])
