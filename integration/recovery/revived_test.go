@@ -12,6 +12,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
+
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/integration/internal/harness"
 )
@@ -101,30 +104,35 @@ func TestWithoutDeadLettersASuspectedJobRuns(t *testing.T) {
 	})
 }
 
+// withdrawLastWrite takes the newest delayed job out of its stream. The result stores it again, like a write that has stalled.
+func withdrawLastWrite(server *harness.NATSServer) (arrive func()) {
+	t, js := server.T, server.JetStream()
+	stream, err := js.Stream(t.Context(), "FL_DELAY_q")
+	harness.Equal(t, "opening the stream", err, nil)
+	stored, err := stream.GetMsg(t.Context(), stream.CachedInfo().State.LastSeq)
+	harness.Equal(t, "reading the job", err, nil)
+	harness.Equal(t, "deleting the job", stream.DeleteMsg(t.Context(), stored.Sequence), nil)
+	stored.Header.Del(jetstream.MsgIDHeader)
+	return func() {
+		_, err := js.PublishMsg(t.Context(), &nats.Msg{Subject: stored.Subject, Header: stored.Header, Data: stored.Data})
+		harness.Equal(t, "the late write", err, nil)
+	}
+}
+
 func TestAStalledWriteOfADelayedJobRuns(t *testing.T) {
 	for _, stall := range []time.Duration{85 * time.Second, 6 * time.Minute} {
 		harness.RunVirtually(t, stall.String(), func(t *testing.T) {
 			server := harness.StartNATS(t)
-			link, yaml := server.Link(t), "queues: [{name: q}]"
-			leader := harness.StartAgent(t, harness.Settings{ID: "a", NATS: server.URL, YAML: yaml})
-			leader.Submit("first")
-			leader.RunNext(api.Settlement{Result: api.Ack})
-			distant := harness.StartAgent(t, harness.Settings{ID: "b", NATS: link.URL, YAML: yaml})
-			distant.Publish("q", "in time", api.HeaderDelay, "2s")
-			link.Set(harness.LinkState{ToServer: true, Refused: true})
-			_, failure := distant.TryPublish("q", "stalled", api.HeaderDelay, "1s")
-			harness.Equal(t, "the publish got no answer", failure != nil, true)
+			a := harness.StartAgent(t, harness.Settings{NATS: server.URL, YAML: "queues: [{name: q}]"})
 			began := time.Now()
-			leader.RunNext(api.Settlement{Result: api.Ack}) // the floor rises only to pass a job that has left
-			leader.Publish("q", "later", api.HeaderDelay, "1s")
-			time.Sleep(2 * time.Second)
-			leader.RunNext(api.Settlement{Result: api.Ack})
-			time.Sleep(stall - time.Since(began) - 10*time.Second)
-			link.Set(harness.LinkState{})
-			time.Sleep(time.Minute)
-
-			harness.Equal(t, "the dead letters", leader.Queue("q").Dead, 0)
-			harness.Equal(t, "the job that runs", *leader.App("q").Hold(1)[0].Data, "stalled")
+			a.Submit("stalled", api.HeaderDelay, "1s")
+			arrive := withdrawLastWrite(server)
+			a.Submit("in time", api.HeaderDelay, "2s") // the floor rises only to pass a job that has left
+			harness.Equal(t, "the first job", a.RunNext(api.Settlement{Result: api.Ack}).ID, "in time")
+			time.Sleep(stall - time.Since(began))
+			arrive()
+			harness.Equal(t, "the second job", a.RunNext(api.Settlement{Result: api.Ack}).ID, "stalled")
+			harness.Equal(t, "the dead letters", a.Queue("q").Dead, 0)
 		})
 	}
 }
