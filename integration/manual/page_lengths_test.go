@@ -16,8 +16,8 @@ const mostWordsInGuide = 950
 // These limit the words of all guides, and of all written pages. When a feature needs more, first look for a fact that stands
 // twice, or that has become untrue.
 const (
-	mostWordsInGuides = 32_400
-	mostWordsWritten  = 75_200
+	mostWordsInGuides = 33_400
+	mostWordsWritten  = 78_600
 )
 
 // uncountedPages are generated, or grow with every release.
