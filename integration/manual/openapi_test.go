@@ -171,6 +171,7 @@ func (c *caller) publishing() {
 	c.call(201, "POST", orders, "one", "Fairlead-Priority", "high", "Fairlead-Key", "acme", "Fairlead-Id", "1")
 	c.call(201, "POST", orders, "\xff", "Fairlead-Weight", "2.5")
 	c.call(201, "POST", orders, "later", "Fairlead-Delay", "1h", "Fairlead-TTL", "2h", "Fairlead-Key", "acme", "Fairlead-Id", "2")
+	c.call(200, "POST", "/v1/queues/orders/check?size=3&ahead=1&ahead_bytes=3", "", "Fairlead-Key", "acme")
 	c.call(400, "POST", orders, "x", "Fairlead-Priority", "9")
 	c.call(400, "POST", orders, "x", "Fairlead-Key", "%zz")
 	c.call(400, "POST", orders, "x", "Fairlead-Weight", "-1")
