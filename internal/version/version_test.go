@@ -35,6 +35,7 @@ func TestTheChartAndTheManualNameTheSameVersion(t *testing.T) {
 	for file, want := range map[string]string{
 		"deploy/chart/Chart.yaml": "\nversion: " + Source + "\nappVersion: " + Source + "\n",
 		"docs/kubernetes.md":      "dist/fairlead-" + Source + ".tgz",
+		"docs/other-languages.md": "fairlead:" + Source,
 		"CHANGELOG.md":            "\n## " + Source,
 		"docs/upgrading.md":       "\n| " + Source + " |",
 	} {
