@@ -28,6 +28,19 @@ func TestAListStaysInViewAndKeepsTheFocus(t *testing.T) {
 	}
 }
 
+func TestTheNextPageKeepsTheScrollPosition(t *testing.T) {
+	a := defaultAgent(t)
+	a.publish("reports", "acme", 0, 53)
+	b := operate(a, "/queues/reports/tenant?key=acme")
+	b.resize(desktop)
+	const link = `[...document.querySelectorAll('[data-row=Jobs] a, [data-row=Jobs] button')].find((n) => n.textContent === 'Next page')`
+	const firstRow = `document.querySelector('#jobs tbody tr')?.textContent`
+	b.until("the end of the first page", `((n) => Boolean(n) && (n.focus(), scrollTo(0, 1e6), true))(`+link+`)`)
+	b.until("the click", `((n) => Boolean(n) && (window.before = {y: scrollY, row: `+firstRow+`}, n.click(), true))(`+link+`)`)
+	b.until("the second page", `document.querySelectorAll('#jobs tbody tr').length === 25 && `+firstRow+` !== before.row && document.activeElement === `+link)
+	b.equals(`before.y > 0 && Math.abs(scrollY - before.y) < 100`, "true")
+}
+
 func TestTheFocusIsNeverUnderTheHeader(t *testing.T) {
 	a := defaultAgent(t)
 	a.publish("reports", "acme", 0, 25)

@@ -7,6 +7,9 @@ import (
 	"slices"
 	"strings"
 
+	"golang.org/x/text/cases"
+	"golang.org/x/text/language"
+
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/config"
 	"github.com/fairlead/fairlead/internal/base/names"
@@ -22,7 +25,8 @@ const (
 // shortest first.
 //
 // No index lists all tenants. So it looks among those with figures, pauses or settings, and those of a page of ended
-// jobs. It finds any other tenant with jobs by its exact key, or by that key in small or capital letters.
+// jobs. It finds any other tenant with jobs by its exact key, or by that key in small letters, in capitals, or
+// with a capital at the start of each word.
 func (h *handler) suggestTenants(ctx context.Context, def *config.Queue, query url.Values, _ visitor) (any, error) {
 	text := query.Get("text")
 	keys, err := h.Overviews.Keys(ctx, def.Name)
@@ -32,7 +36,7 @@ func (h *handler) suggestTenants(ctx context.Context, def *config.Queue, query u
 	keys = slices.AppendSeq(slices.AppendSeq(keys, maps.Keys(def.Tenants)), maps.Keys(def.FairShare.Weights))
 	lists := []api.JobQuery{{State: api.JobDone, Max: sampledJobs}, {State: api.JobDead, Max: sampledJobs}}
 	lower := strings.ToLower(text)
-	for _, key := range slices.Compact([]string{lower, text, strings.ToUpper(text)}) {
+	for _, key := range slices.Compact([]string{lower, text, cases.Title(language.Und).String(text), strings.ToUpper(text)}) {
 		if _, invalid := names.EncodeKey(key); invalid == nil && !slices.Contains(keys, key) {
 			lists = append(lists, api.JobQuery{Key: &key, Max: 1})
 		}

@@ -27,6 +27,7 @@ export const returnTo = (place) => (place ? nearest(place) : byId('view')).focus
 export function holdHeight(hold) {
   const view = byId('view');
   view.style.minHeight = hold ? `${innerHeight - view.getBoundingClientRect().top}px` : '';
+  document.body.style.overflowAnchor = hold ? 'none' : ''; // or the browser follows the footer upwards while the list is empty
   listChanges = hold;
   awaited = undefined;
 }
