@@ -43,8 +43,8 @@ func (s *Streams) predictSetupProblems(ctx context.Context, plans []plan) (probl
 			continue
 		}
 		replicatedByDefault = replicatedByDefault || c.chosen && c.want.Replicas > 1
-		if why := s.predictRefusal(ctx, c, a.allowanceFor(c.want)); why != "" {
-			problems = append(problems, fmt.Sprintf("stream %s cannot be set up: %s", c.plan.name, why))
+		if why := s.predictRefusal(ctx, c, a.allowanceFor(c.want)); why != "" && !slices.Contains(room, describeSetupProblem(c, why)) {
+			problems = append(problems, describeSetupProblem(c, why))
 		}
 	}
 	for _, ofTier := range byTier(a, changes) {
@@ -95,14 +95,22 @@ func byTier(a account, changes []change) (groups [][]change) {
 // checkRoom returns a message for each limit on bytes that the changes would exceed.
 func (s *Streams) checkRoom(ctx context.Context, a account, changes []change) (problems []string) {
 	for _, c := range changes {
-		if most := a.allowanceFor(c.want).perStream; c.needed && c.want.MaxBytes > most {
-			problems = append(problems, fmt.Sprintf("stream %s cannot be set up: it needs max_bytes %d, but the account allows only %d for one stream (max stream bytes)", c.plan.name, c.want.MaxBytes, most))
+		if left := a.allowanceFor(c.want); c.needed && c.want.MaxBytes > left.perStream {
+			problems = append(problems, describeSetupProblem(c, describeOversize(c, left)))
 		}
 	}
 	for _, ofTier := range byTier(a, changes) {
 		problems = append(problems, s.checkAddedBytes(ctx, a, ofTier, jetstream.FileStorage), s.checkAddedBytes(ctx, a, ofTier, jetstream.MemoryStorage))
 	}
 	return slices.DeleteFunc(problems, func(p string) bool { return p == "" })
+}
+
+func describeSetupProblem(c change, why string) string {
+	return fmt.Sprintf("stream %s cannot be set up: %s", c.plan.name, why)
+}
+
+func describeOversize(c change, left allowance) string {
+	return fmt.Sprintf("it needs max_bytes %d, but the account allows only %d for one stream (max stream bytes)", c.want.MaxBytes, left.perStream)
 }
 
 // predictRefusal returns the reason why JetStream would refuse to create or update one stream, or "" if it finds no
@@ -112,7 +120,7 @@ func (s *Streams) predictRefusal(ctx context.Context, c change, left allowance) 
 	case !left.tierExists:
 		return fmt.Sprintf("the account allows no streams with %d replicas: change storage.replicas", c.want.Replicas)
 	case c.want.MaxBytes > left.perStream:
-		return "" // checkRoom reports it
+		return describeOversize(c, left)
 	case c.have != nil && c.have.Storage != c.want.Storage:
 		return "the storage.type of an existing queue cannot be changed"
 	}
