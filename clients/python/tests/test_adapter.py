@@ -67,7 +67,7 @@ class TestQueues(unittest.TestCase):
                     raise FairleadError("unknown_queue", "no", status=404)
                 return super().describe(queue)
 
-        with Agent(), self.assertRaisesRegex(FairleadError, r"'a\.b', 'c': add \{name: a-b, .*\{name: c, .*in the option"):
+        with Agent(), self.assertRaisesRegex(FairleadError, r"'a\.b', 'c': add a-b, c to the queues .*in the option"):
             Queues(None, "the option").check(["a.b", "there", "c"])
 
     def test_levels_are_clamped_also_after_the_queue_has_lost_some(self):

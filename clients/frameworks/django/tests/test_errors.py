@@ -65,7 +65,7 @@ class TestSettings(Case):
 
         refused("fairlead run --dev", "--wait", "0")
         self.agent(mail=None)
-        refused("add {name: shop-mail")
+        refused("add shop-mail to the queues")
         refused("use one of default, shop.mail", "--queue", "other")
         refused("use 1 or more", "--concurrency", "0")
         refused("use --backend default", "--backend", "other")
@@ -85,7 +85,7 @@ class TestEnqueue(Case):
 
     def test_what_cannot_run_is_not_stored(self):
         self.agent(mail=None)
-        self.assertRaisesRegex(FairleadError, "add {name: shop-mail", tasks.echo.using(queue_name="shop.mail").enqueue)
+        self.assertRaisesRegex(FairleadError, "add shop-mail to the queues", tasks.echo.using(queue_name="shop.mail").enqueue)
         self.assertRaisesRegex(TypeError, "Unsupported type", tasks.echo.enqueue, object())
         self.assertRaisesRegex(TypeError, "tenant callable returned for shop.tasks.echo", tasks.echo.enqueue, account={})
         self.assertRaisesRegex(InvalidTask, "outermost decorator", tasks.renamed.enqueue)
