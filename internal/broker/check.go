@@ -164,7 +164,7 @@ func (j *publishOp) checkRoom(ctx context.Context, m *nats.Msg, p *Prospect) err
 		}
 	}
 	switch {
-	case filter != "" && info.State.Subjects[filter]+pending.Own.Count >= int64(limits.MaxMessagesPerKey):
+	case filter != "" && int64(info.State.Subjects[filter])+pending.Own.Count >= limits.MaxMessagesPerKey:
 		return full(wire.FullKey)
 	case store.Free().Count == 0:
 		return full(wire.FullMessages)
