@@ -39,7 +39,7 @@ func TestAStallIsReportedAndItsAdviceWorks(t *testing.T) {
 		_, _, code := harness.Command(t, a, "status", "--fail-on-warning")
 		harness.Equal(t, "the exit code", code, 1)
 
-		a.Reload("  # timeout: 30m ", "  plans: {default: {in_flight: 2}}\n  timeout: 30m ", "reloaded")
+		a.Reload("    steps: ", "    plans: {default: {in_flight: 2}}\n    timeout: 30m\n    steps: ", "reloaded")
 		time.Sleep(time.Minute)
 		harness.Equal(t, "the warnings within the new timeout", warningsOf(a), "")
 		time.Sleep(25 * time.Minute) // the timeout does not end jobs that started without it
