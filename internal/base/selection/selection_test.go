@@ -13,6 +13,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/internal/base/payload"
+	"github.com/fairlead/fairlead/internal/testkit/longtest"
 )
 
 const uuid = "0c4711aa-6f0e-4d0b-9a55-3f6d2a1b7e90"
@@ -149,6 +150,7 @@ func TestATextIsFoundAnywhereInALongPayload(t *testing.T) {
 }
 
 func TestASearchExpandsAPayloadOnlyUpToItsLimit(t *testing.T) {
+	longtest.Only(t) // the race detector's build allocates more
 	const compressed = `,"task":"t","compression":"application/x-gzip","argsrepr":"secret","kwargsrepr":"secret"`
 	for size, want := range map[int]Outcome{7 << 20: Present, 40 << 20: Unsearched} {
 		plain := `[["` + strings.Repeat("x", size) + `\"4711\""],{}]`

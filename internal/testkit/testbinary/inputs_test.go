@@ -68,6 +68,7 @@ func TestPackagesThatRunProgramsDependOnTheModule(t *testing.T) {
 	t.Parallel()
 	depends := map[string]bool{
 		"cmd/internal/worker":                   true, // It runs only its own test binary.
+		"internal/base/durable":                 true, // It runs only its own test binary.
 		"internal/testkit/running":              true, // It runs only its own test binary.
 		"internal/broker/testdata/shared_syncs": true, // It runs only its own test binary.
 		"examples/workers":                      true, // It reads the script that it runs.
