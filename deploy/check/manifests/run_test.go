@@ -80,7 +80,7 @@ func runCompose(t *testing.T, queue, moreQueues string) {
 
 	text := strings.NewReplacer("nats://nats:4222", fmt.Sprintf("nats://127.0.0.1:%d", port), "/run/fairlead", dir, "/run/secrets/nats_password", dir+"/password",
 		`":9464"`, fmt.Sprintf("127.0.0.1:%d", freePort(t)), `":9465"`, `""`).Replace(read(t, "compose/fairlead.yaml"))
-	text = strings.Replace(text, "name: orders", "name: "+queue, 1) + moreQueues
+	text = strings.Replace(text, "- orders", "- "+queue, 1) + moreQueues
 	file := write(t, dir, "fairlead.yaml", text)
 	write(t, dir, "password", "s")
 	eventually(t, "the setup succeeds", func() bool { // as the Job is tried again until NATS is there

@@ -31,7 +31,8 @@ done
 [ "$(systemctl show fairlead --property=MainPID --value)" != "$before" ] || fail "the old program goes on"
 fairlead wait
 fairlead pull orders --wait 1m --ack | grep 'before the upgrade' || fail "the job is gone"
-[ -z "$(ls /var/lib/fairlead)" ] || fail "the agent has a store of its own"
+# The one file there remembers which store NATS has.
+[ -z "$(ls --ignore='fairlead.*.store' /var/lib/fairlead)" ] || fail "the agent has a store of its own"
 
 # The agent still leaves the streams to "fairlead setup".
 echo '  - {name: reports}' >>$file
