@@ -3,6 +3,7 @@
 package recovery
 
 import (
+	"os"
 	"os/exec"
 	"strings"
 	"testing"
@@ -37,7 +38,7 @@ cat agent.log
 func TestASignalFindsTheBuiltInServerAndNoAgent(t *testing.T) {
 	harness.Parallel(t)
 	namespace := []string{"--user", "--map-root-user", "--pid", "--fork", "--kill-child", "--mount-proc"}
-	if out, err := exec.Command("unshare", append(namespace, "true")...).CombinedOutput(); err != nil {
+	if out, err := exec.Command("unshare", append(namespace, "true")...).CombinedOutput(); err != nil && os.Getenv("CI") == "" {
 		t.Skipf("there are no PID namespaces here: %v %s", err, out)
 	}
 	i := harness.NewIdentity(t, "embedded: {store_dir: "+harness.TempDir(t)+"}", "queues: [{name: q}]")
