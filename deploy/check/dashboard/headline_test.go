@@ -46,6 +46,19 @@ func TestTheHeadlineNamesAKindAndTheTenants(t *testing.T) {
 	b.legibleAtBothWidths("headline")
 }
 
+func TestTheHeadlineNamesTwoKindsThatFail(t *testing.T) {
+	a := defaultAgent(t)
+	b := open(t, a, "light")
+	a.failMail()
+	a.batch("reports", strings.Repeat(`{"data":"x","key":"acme","kind":"sms"}`+"\n", 19))
+	for range 19 {
+		a.post(a.takeReport()+"/nack", url.Values{"delay": {"1h"}})
+	}
+	b.visit(a.link())
+	b.reads(".verdict", "kind mail causes")
+	b.reads(".verdict", "kind sms causes")
+}
+
 func TestNamesInTheHeadlineKeepTheirPlaceAndTheFocus(t *testing.T) {
 	a := defaultAgent(t)
 	for key, n := range map[string]int{"anna": 40, "bert": 30, "carl": 1, "dora": 1} {
@@ -127,7 +140,7 @@ func TestTheRuleOfTheHeadline(t *testing.T) {
 	b.text(`import('/headline.js').then(({ follow, pick }) => {
 		const overview = (second, words) => {
 			const some = (pattern) => words.filter((word) => pattern.test(word)).map((word) => word[0]);
-			const [culprit, second_culprit] = some(/^[A-Z]$/).map((kind) => ({ kind }));
+			const [culprit, ...other_culprits] = some(/^[A-Z]$/).map((kind) => ({ kind }));
 			const tenants = some(/^[a-z]$/).map((key) => ({ key, noisy: true }));
 			const at = (name) => new Date(name.charCodeAt(0)).toISOString(); // later letters were paused later
 			const paused_keys = some(/^[a-z]!/).map((key) => ({ key, at: at(key) }));
@@ -135,7 +148,7 @@ func TestTheRuleOfTheHeadline(t *testing.T) {
 			return {
 				at: new Date(1000 * second).toISOString(), status: { capsules: [], peers: [] },
 				queues: [{ name: 'q', culprit, tenants, noisy: { tenants: tenants.length }, paused_kinds }],
-				causes: { q: { second_culprit, paused_keys, paused_keys_total: paused_keys.length } },
+				causes: { q: { other_culprits, paused_keys, paused_keys_total: paused_keys.length } },
 			};
 		};
 		window.step = (second, causes) => {
@@ -154,6 +167,7 @@ func TestTheRuleOfTheHeadline(t *testing.T) {
 		"a pause is shown at once, and in place": {{0, "K a b", "K a b"}, {1, "K! K a! b c!", "K! a! b c!"}},
 		"a resumed cause waits again":            {{0, "a", "a"}, {1, "a!", "a!"}, {9, "a", ""}, {14, "a", "a"}},
 		"a failing kind and a slow one":          {{0, "K L", "K L"}},
+		"four kinds":                             {{0, "K L M N", "K L M +1"}},
 		"three of each sort":                     {{0, "b c d e K! f!", "K! b c d f! +1"}, {1, "a b c d e", "b c d +1"}, {6, "a b c d e", "b c d +2"}},
 		"the latest pause is named":              {{0, "a! b! c!", "a! b! c!"}, {1, "a! b! c! d!", "b! c! d! +1"}},
 	} {

@@ -134,7 +134,7 @@ func (r *queueState) refresh(ctx context.Context, source Source, def config.Queu
 	rows := min(max(MaxRows/queues, LeastRows), MostRows)
 	noisy := r.trend.add(q, status, p, rows)
 	r.resumes = r.resumes.advance(status.Kinds, p.at)
-	second := addKinds(q, status, r.resumes, rows)
+	others := addKinds(q, status, r.resumes, rows)
 	if i := slices.IndexFunc(q.Tenants, func(t api.TenantOverview) bool { return t.Noisy }); i >= 0 {
 		q.SlotRemedies = spare.Remedies(&def, q.Tenants[i].Plan)
 	}
@@ -150,7 +150,7 @@ func (r *queueState) refresh(ctx context.Context, source Source, def config.Queu
 		r.retries.addTo(q)
 	}
 	paused := status.Controls.PausedKeys
-	r.shown, r.causes = q, Causes{SecondCulprit: second, PausedKeys: latestPauses(paused, LeastRows), PausedKeysTotal: len(paused)}
+	r.shown, r.causes = q, Causes{OtherCulprits: others, PausedKeys: latestPauses(paused, LeastRows), PausedKeysTotal: len(paused)}
 	return nil
 }
 

@@ -19,8 +19,8 @@ const (
 )
 
 // addKinds fills in the kinds of the overview q, whose tenants must be classified already. It lists about the given
-// number of rows, and the paused kinds. If one kind fails and another is slow, it returns the slow one.
-func addKinds(q *api.QueueOverview, status *api.QueueStatus, resumed resumes, rows int) (second *api.Culprit) {
+// number of rows, and the paused kinds. It returns the kinds to blame beside the overview's one culprit.
+func addKinds(q *api.QueueOverview, status *api.QueueStatus, resumed resumes, rows int) (others []api.Culprit) {
 	total := recentOf(status.Usage)
 	q.KindsTotal = len(status.Kinds)
 	if q.KindsTotal == 0 {
@@ -35,8 +35,11 @@ func addKinds(q *api.QueueOverview, status *api.QueueStatus, resumed resumes, ro
 		}
 	}
 	failing, slow := blameForFailures(status, resumed), blameForTime(status.Kinds[0], status, resumed, q.Noisy)
-	if q.Culprit = cmp.Or(failing, slow); slow != nil && slow.Kind != q.Culprit.Kind {
-		return slow
+	if q.Culprit = slow; len(failing) != 1 { // of several failing kinds, none explains the failures alone
+		return slices.DeleteFunc(failing, func(c api.Culprit) bool { return slow != nil && c.Kind == slow.Kind })
+	}
+	if q.Culprit = &failing[0]; slow != nil && slow.Kind != q.Culprit.Kind {
+		return []api.Culprit{*slow}
 	}
 	return nil
 }
@@ -66,34 +69,49 @@ func splitByKind(k api.KindStat, status *api.QueueStatus) (own, rest recentUsage
 	return total.minus(rest), rest
 }
 
-// blameForFailures names the kind that has most of the failures and fails far more often than other jobs, or returns nil.
-// Of a kind that was paused, only the attempts since its resume count.
-func blameForFailures(status *api.QueueStatus, resumed resumes) *api.Culprit {
-	all := recentOf(status.Usage)
-	failures := func(k api.KindStat) float64 {
+// failingKind is what one kind has done recently, and the part of its attempts that fail.
+type failingKind struct {
+	name string
+	own  recentUsage
+	rate float64
+}
+
+// rankByFailures returns the kinds, those with the most recent failures first, and the usage of all jobs. Of a kind that was
+// paused, only the attempts since its resume count.
+func rankByFailures(status *api.QueueStatus, resumed resumes) (kinds []failingKind, total recentUsage) {
+	total = recentOf(status.Usage)
+	for _, k := range status.Kinds {
+		own, _ := splitByKind(k, status)
+		one := failingKind{k.Kind, own, k.FailureRate}
 		if r, ok := resumed[k.Kind]; ok {
-			return r.recent.failed
+			one.own, one.rate = r.recent, min(ratio(r.recent.failed, r.recent.ended), 1)
+			total = total.minus(own).plus(r.recent)
 		}
-		return recentOfKind(k, all).failed
+		kinds = append(kinds, one)
 	}
-	k := slices.MaxFunc(status.Kinds, func(a, b api.KindStat) int { return cmp.Compare(failures(a), failures(b)) })
-	own, rest := splitByKind(k, status)
-	rate := k.FailureRate
-	for _, one := range status.Kinds {
-		if r, ok := resumed[one.Kind]; ok && one.Kind == k.Kind {
-			own, rate = r.recent, min(ratio(r.recent.failed, r.recent.ended), 1)
-		} else if ok {
-			rest = rest.minus(recentOfKind(one, all)).plus(r.recent)
-		}
+	slices.SortStableFunc(kinds, func(a, b failingKind) int { return cmp.Compare(b.own.failed, a.own.failed) })
+	return kinds, total
+}
+
+// blameForFailures names the fewest kinds that have most of the failures, if each fails far more often than the other jobs.
+func blameForFailures(status *api.QueueStatus, resumed resumes) (culprits []api.Culprit) {
+	kinds, total := rankByFailures(status, resumed)
+	rest, blamed := total, 0
+	isExplained := func() bool { return total.failed-rest.failed >= explainingPart*total.failed }
+	for ; blamed < len(kinds) && !isExplained(); blamed++ {
+		rest = rest.minus(kinds[blamed].own)
 	}
-	total := own.plus(rest)
-	notable := total.failed >= max(notableFailures, notableFailureRate*total.ended)
-	standsOut := rest.ended >= 1 && rate > hogFactor*rest.failed/rest.ended
-	if k.Kind == api.OtherKinds || !notable || !standsOut || own.failed < explainingPart*total.failed {
+	if total.failed < max(notableFailures, notableFailureRate*total.ended) || !isExplained() || rest.ended < 1 {
 		return nil
 	}
-	return &api.Culprit{Kind: k.Kind, Says: fmt.Sprintf("the kind %s causes %.0f%% of the failures, and %.0f%% of its attempts fail",
-		k.Kind, 100*own.failed/total.failed, 100*rate)}
+	for _, k := range kinds[:blamed] {
+		if k.name == api.OtherKinds || k.rate <= hogFactor*rest.failed/rest.ended {
+			return nil
+		}
+		culprits = append(culprits, api.Culprit{Kind: k.name, Says: fmt.Sprintf("the kind %s causes %.0f%% of the failures, and %.0f%% of its attempts fail",
+			k.name, 100*k.own.failed/total.failed, 100*k.rate)})
+	}
+	return culprits
 }
 
 // blameForTime names k if its long jobs take most of the worker time while jobs wait, or returns nil.

@@ -121,15 +121,36 @@ func TestOnlyFailuresSinceAResumeCount(t *testing.T) {
 	want("after new failures", "pdf")
 }
 
+func TestKindsThatFailTogetherAreAllBlamed(t *testing.T) {
+	pdf, sms := kindLoad{"pdf", 40, 40, 1, 1, 0}, kindLoad{"sms", 30, 30, 1, 1, 0}
+	for name, c := range map[string]struct {
+		status *api.QueueStatus
+		want   string
+	}{
+		"beside a healthy kind":       {statusOfLoads(0, kindLoad{"mail", 300, 3, 30, 30, 3}, sms, pdf), "pdf sms"},
+		"beside jobs without a kind":  {statusOfLoads(0, kindLoad{"", 300, 0, 30, 30, 3}, sms, pdf), "pdf sms"},
+		"a worker that fails all":     {statusOfLoads(0, sms, pdf), ""},
+		"other jobs fail nearly half": {statusOfLoads(0, kindLoad{"", 30, 14, 3, 3, 0}, sms, pdf), ""},
+	} {
+		var blamed []string
+		for _, culprit := range addKinds(new(api.QueueOverview), c.status, nil, MostRows) {
+			blamed = append(blamed, culprit.Kind)
+		}
+		if got := strings.Join(blamed, " "); got != c.want {
+			t.Errorf("%s: %q are blamed, want %q", name, got, c.want)
+		}
+	}
+}
+
 func TestAFailingKindHidesNoSlowOne(t *testing.T) {
 	status := statusOfLoads(50, kindLoad{"pdf", 20, 0, 200, 270, 21}, kindLoad{"mail", 300, 0, 30, 30, 3}, kindLoad{"sms", 100, 100, 1, 1, 0})
 	var q api.QueueOverview
-	if second := addKinds(&q, status, nil, MostRows); q.Culprit.Kind != "sms" || second == nil || second.Kind != "pdf" {
-		t.Errorf("the culprits are %+v and %+v", q.Culprit, second)
+	if others := addKinds(&q, status, nil, MostRows); q.Culprit.Kind != "sms" || len(others) != 1 || others[0].Kind != "pdf" {
+		t.Errorf("the culprits are %+v and %+v", q.Culprit, others)
 	}
 	status.Keys = []api.KeyStat{{Key: "flood", Waiting: 50, Paused: true}}
-	if second := addKinds(&q, status, nil, MostRows); second != nil {
-		t.Errorf("%s, although only a paused tenant waits", second.Says)
+	if others := addKinds(&q, status, nil, MostRows); len(others) > 0 {
+		t.Errorf("%+v, although only a paused tenant waits", others)
 	}
 }
 

@@ -16,8 +16,8 @@ type Snapshot struct {
 
 // Causes holds the causes of trouble in a queue that its overview does not list.
 type Causes struct {
-	// SecondCulprit is a slow kind, while the overview's culprit is another kind that fails.
-	SecondCulprit *api.Culprit `json:"second_culprit,omitempty"`
+	// OtherCulprits are the kinds that fail together, or a slow kind beside the one that fails.
+	OtherCulprits []api.Culprit `json:"other_culprits,omitempty"`
 	// PausedKeys has the latest of the PausedKeysTotal pauses of tenants, with or without jobs.
 	PausedKeys      []api.PausedKey `json:"paused_keys,omitempty"`
 	PausedKeysTotal int             `json:"paused_keys_total"`

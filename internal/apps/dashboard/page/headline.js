@@ -22,11 +22,11 @@ const failingCapsules = ({ status: { agent, capsules, peers } }) => [
 
 /** The pauses come last, so that they replace the same causes that still seem to act. @type {(overview: Overview, queue: Queue) => Found[]} */
 function causesIn(overview, queue) {
-  const { second_culprit: second, paused_keys: pausedKeys = [], paused_keys_total: pausedTotal } = overview.causes[queue.name];
+  const { other_culprits: others = [], paused_keys: pausedKeys = [], paused_keys_total: pausedTotal } = overview.causes[queue.name];
   const noisy = queue.tenants.filter((tenant) => tenant.noisy);
   const [moreNoisy, morePaused] = [queue.noisy.tenants - noisy.length, pausedTotal - pausedKeys.length];
   return /** @type {Found[]} */ ([
-    ...[queue.culprit, second].map((culprit) => culprit && { type: 'kind', name: culprit.kind, says: culprit.says }),
+    ...[queue.culprit, ...others].map((culprit) => culprit && { type: 'kind', name: culprit.kind, says: culprit.says }),
     ...noisy.map(({ key }) => ({ type: 'tenant', name: key })),
     moreNoisy > 0 && { type: 'tenant', unlisted: moreNoisy },
     queue.pause && { type: 'queue', name: queue.name, pause: queue.pause },

@@ -66,7 +66,7 @@ export interface Status {
 }
 export interface Overview {
   at: string; status: Status; queues: Queue[]; problem?: string;
-  causes: Record<string, { second_culprit?: Culprit; paused_keys?: (Pause & { key: string })[]; paused_keys_total: number }>;
+  causes: Record<string, { other_culprits?: Culprit[]; paused_keys?: (Pause & { key: string })[]; paused_keys_total: number }>;
   /** The page adds this. */
   headline: Cause[];
 }
