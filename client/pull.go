@@ -34,6 +34,8 @@ type PullRequest struct {
 	// the unsuccessful ones in PullResult.SettleFailed. If Pull returns an error, their outcome is unknown, so send
 	// them again.
 	Settle []api.Settlement
+
+	handlers int // see [api.HeaderHandlers]; 0 leaves it out
 }
 
 // PullResult is the response to [Client.Pull]. It has no deliveries if no job became available in time.
@@ -48,6 +50,8 @@ type PullResult struct {
 	Concurrency int
 	// Limited is true if that limit keeps free handlers idle.
 	Limited bool
+
+	prefetch api.Prefetch // the invitation to prefetch, or ""
 }
 
 // Pull requests up to r.Max jobs. It blocks until at least one job is available, r.Wait has passed or ctx ends. If ctx
@@ -72,6 +76,9 @@ func (c *Client) pullUntil(ctx, hangUp context.Context, r PullRequest, number ui
 	if r.Slots != 0 {
 		q.header.Set(api.HeaderSlots, strconv.Itoa(r.Slots))
 	}
+	if r.handlers != 0 {
+		q.header.Set(api.HeaderHandlers, strconv.Itoa(r.handlers))
+	}
 	if number != 0 {
 		q.header.Set(api.HeaderPullNumber, strconv.FormatUint(number, 10))
 	}
@@ -85,6 +92,7 @@ func (c *Client) pullUntil(ctx, hangUp context.Context, r PullRequest, number ui
 	out := &PullResult{Draining: res.Header.Get(api.HeaderState) == api.StateDraining}
 	out.Concurrency, _ = strconv.Atoi(res.Header.Get(api.HeaderConcurrency))
 	out.Limited = res.Header.Get(api.HeaderLimited) != ""
+	out.prefetch = api.Prefetch(res.Header.Get(api.HeaderPrefetch))
 	overlap = res.Header.Get(api.HeaderOverlap) != ""
 	if res.StatusCode == http.StatusNoContent {
 		return out, overlap, nil

@@ -27,6 +27,7 @@ func (w *worker) finishJob(j *job) {
 	j.running = false
 	w.running--
 	w.lastEnd = time.Now()
+	w.buffer.noteEnd(j, w.lastEnd)
 	if j.unstarted {
 		w.remaining++
 	}
@@ -58,6 +59,9 @@ func (w *worker) finishJob(j *job) {
 
 // queueResult adds a job to the list of results that are waiting to be sent.
 func (w *worker) queueResult(j *job) {
+	if w.forgetIfStale(j) {
+		return
+	}
 	if len(w.pending) == 0 {
 		w.pendingSince = time.Now()
 	}
@@ -146,8 +150,8 @@ func (w *worker) handleSettleResults(jobs []*job, answers []api.SettleResult) {
 			continue
 		case "", api.StatusOK, api.StatusAlreadySettled, api.StatusCancelled:
 		default:
-			if j.revoked != "" {
-				break // the revocation was already logged
+			if j.revoked != "" || j.result.Result == api.Unstarted {
+				break // the revocation was already logged, or nothing has run
 			}
 			w.log.Warn("client: a result came too late, so the job may be delivered again", j.facts("result", j.result.Result, "status", s)...)
 		}
@@ -166,6 +170,8 @@ func (w *worker) resend(jobs []*job, err error) bool {
 			j.sendAlone = true
 			w.queueResult(j)
 		}
+	case isRefusal(err) && len(jobs) == 1 && jobs[0].result.Result == api.Unstarted: // an older agent has taken the socket
+		delete(w.held, jobs[0].Token)
 	case isRefusal(err) && len(jobs) == 1 && jobs[0].result.Output != "":
 		j := jobs[0]
 		w.log.Warn("client: a job's output is dropped, because the agent has refused it", j.facts("error", err)...)

@@ -32,6 +32,9 @@ func (w *worker) revoke(token, reason string) {
 		}
 		w.earlyRevocations[token] = reason
 	}
+	if slices.Contains(w.buffer.waiting, j) {
+		w.giveBack(j)
+	}
 	if j == nil || !j.running || j.revoked != "" {
 		return
 	}
@@ -126,6 +129,7 @@ func (w *worker) longestOutage() time.Duration {
 // revokes all running jobs. The worker must do this itself, because no agent is there to send the revocations.
 func (w *worker) handleSessionEnd() {
 	w.session, w.runningInSession = nil, 0
+	w.forgetWaiting()
 	if w.running == 0 {
 		return
 	}

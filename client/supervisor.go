@@ -33,7 +33,7 @@ func (w *worker) allowPulls(allowed bool) {
 
 // hasReachedLimit reports whether the worker will pull no more jobs. A supervised handler may still give its job back.
 func (w *worker) hasReachedLimit() bool {
-	return w.remaining == 0 && (w.supervisor == nil || w.running == 0)
+	return w.remaining == 0 && len(w.buffer.waiting) == 0 && (w.supervisor == nil || w.running == 0)
 }
 
 // callSupervised calls the handler of a supervised worker, with the context that [workhook.Lease] describes.

@@ -7,6 +7,8 @@ import (
 	"log/slog"
 	"slices"
 	"time"
+
+	"github.com/fairlead/fairlead/agent/api"
 )
 
 var (
@@ -109,6 +111,12 @@ func (c *Client) Work(ctx context.Context, capsule string, concurrency int, hand
 	w := newWorker(ctx, c, capsule, concurrency, withStepResult(handler))
 	for _, o := range options {
 		o(w)
+	}
+	if n := w.buffer.perHandler; n < 0 || n > api.MaxSlots {
+		return fmt.Errorf("client: the prefetch is %d, but must be from 0 to %d", n, api.MaxSlots)
+	}
+	if w.untilEmpty { // it must see the queues empty
+		w.buffer.perHandler = 0
 	}
 	for _, wrap := range slices.Backward(w.middleware) {
 		w.handler = wrap(w.handler)

@@ -65,6 +65,9 @@ type job struct {
 	sendAlone    bool           // the agent refused a batch with this result, so it is sent alone
 
 	progressed bool // the progress has changed since it was last sent
+
+	prefetched bool      // its pull has declared more slots than the worker has handlers
+	giveBackAt time.Time // when it stops waiting for a handler
 }
 
 // worker holds the state of one call of Work. Only the event loop in run changes its fields. Other goroutines pass
@@ -97,6 +100,7 @@ type worker struct {
 	calls    sync.WaitGroup
 	nextCall chan func() func() // sent by request; read by the idle goroutines of serveCalls
 	starts   startQueue
+	buffer   buffer
 
 	session          *Session // nil while no session is open
 	runningInSession int      // the running handlers whose jobs that session has pulled
@@ -137,6 +141,7 @@ func newWorker(ctx context.Context, c *Client, capsule string, concurrency int, 
 		client: c, capsule: capsule, concurrency: concurrency, handler: handler, remaining: math.MaxInt, log: slog.Default(),
 		handlerCtx: context.WithoutCancel(WithDelivery(ctx, "")), abandonAfter: defaultAbandonAfter, abandoned: map[*job]bool{}, earlyRevocations: map[string]string{},
 		summaries:  map[putOffKind]*summary{},
+		buffer:     buffer{running: map[string]int{}},
 		supervisor: workhook.SupervisorOf(ctx),
 		maxPerPull: min(max((concurrency-1)/pullShares+1, minPull), maxPull),
 		nextCall:   make(chan func() func()),
@@ -247,19 +252,23 @@ func (w *worker) step(pulls, ctx context.Context, now time.Time) time.Duration {
 		}
 		return wait <= 0
 	}
+	if at := w.startWaiting(now); !at.IsZero() {
+		due(at)
+	}
+	allowance, waiting := w.allowance(now), len(w.buffer.waiting)
 	lingerUntil := w.lastStart.Add(linger) // handlers that still run by then are not about to finish
 	if w.running == 0 {
 		lingerUntil = now
 	}
 	for w.allowedCtx.Err() == nil && w.session != nil && !w.empty.checking && due(w.pullAt) {
-		free := min(w.concurrency-w.running, w.remaining) - w.requested
+		free := min(w.concurrency+allowance-w.running-waiting, w.remaining) - w.requested
 		another := free >= max(w.maxPerPull, minPull) && w.pullsInFlight < maxPulls && !w.untilEmpty
 		inSequence := w.pullsInFlight == 0 || w.mayOverlap(free)
-		if free == 0 || !another && (!inSequence || !due(lingerUntil)) {
+		if free <= 0 || !another && (!inSequence || !due(lingerUntil)) {
 			break
 		}
 		// The large pulls of a large worker are open together even without a backlog, so they are not numbered.
-		w.pull(pulls, min(free, w.maxPerPull), !w.untilEmpty && (w.pullsInFlight == 0 || !another))
+		w.pull(pulls, min(free, w.maxPerPull), max(allowance, waiting), !w.untilEmpty && (w.pullsInFlight == 0 || !another))
 	}
 	for w.maySendResults() && (w.stopping && w.running == 0 || due(w.pendingSince.Add(linger))) {
 		w.sendResults(ctx)
@@ -272,12 +281,15 @@ func (w *worker) step(pulls, ctx context.Context, now time.Time) time.Duration {
 }
 
 // pull starts a request for n jobs, which also carries the pending results. When the response arrives, the event loop
-// starts the handlers.
-func (w *worker) pull(ctx context.Context, n int, numbered bool) {
+// starts the handlers. extra is how many slots it declares for jobs that wait for a handler.
+func (w *worker) pull(ctx context.Context, n, extra int, numbered bool) {
 	jobs, session, slots, allowed := w.takePending(), w.session, w.slots(), w.allowedCtx
 	w.pullsInFlight++
 	w.requested += n
-	r := PullRequest{Capsule: w.capsule, Max: n, Lease: w.lease, Session: session.ID, Slots: min(slots, api.MaxSlots), Settle: settlementsOf(jobs)}
+	r := PullRequest{Capsule: w.capsule, Max: n, Lease: w.lease, Session: session.ID, Slots: min(slots+extra, api.MaxSlots), Settle: settlementsOf(jobs)}
+	if w.buffer.perHandler > 0 {
+		r.handlers = min(slots, r.Slots)
+	}
 	idle := w.untilEmpty && len(w.held) == len(w.abandoned) // no held job can return to the queue, and no other pull is in flight
 	switch {
 	case idle && w.empty.awaiting:
@@ -285,6 +297,8 @@ func (w *worker) pull(ctx context.Context, n int, numbered bool) {
 	case idle: // without a wait, the agent responds only once it knows whether jobs are waiting
 	case w.untilEmpty:
 		r.Wait = idleWait
+	case extra > 0: // only a new pull can withdraw those slots
+		r.Wait = prefetchWindow
 	case slots < w.concurrency:
 		r.Wait = briefPullWait
 	default:
@@ -306,7 +320,10 @@ func (w *worker) pull(ctx context.Context, n int, numbered bool) {
 			w.recordAgentResult(nil)
 			w.handleSettleResults(jobs, got.SettleFailed)
 			w.warnOfCapsuleLimit(got, slots)
-			w.startHandlers(got.Deliveries, session)
+			if session == w.session {
+				w.buffer.noteInvitation(got.prefetch, session)
+			}
+			w.receive(got.Deliveries, session, extra > 0)
 			w.updateEmptiness(got, idle && allowed.Err() == nil)
 		}
 		if !numbered {
@@ -373,8 +390,9 @@ func (w *worker) warnOfCapsuleLimit(got *PullResult, slots int) {
 		"capsule", w.capsule, "capsule_concurrency", got.Concurrency, "worker_concurrency", w.concurrency)
 }
 
-// startHandlers registers the deliveries of one pull response as running jobs, and starts their handlers.
-func (w *worker) startHandlers(ds []api.Delivery, session *Session) {
+// receive registers the deliveries of one pull response, and starts their handlers. Once a session has invited the worker to
+// prefetch, its jobs may have to wait for one.
+func (w *worker) receive(ds []api.Delivery, session *Session, prefetched bool) {
 	w.pullBackoff = 0
 	w.remaining -= len(ds)
 	if len(ds) == 0 {
@@ -382,9 +400,6 @@ func (w *worker) startHandlers(ds []api.Delivery, session *Session) {
 	}
 	now := time.Now()
 	w.lastStart = now
-	if session == w.session {
-		w.runningInSession += len(ds)
-	}
 	w.extendPeriod = max(ds[0].Deadline.Sub(now)/extensionsPerLease, time.Millisecond)
 	if at := now.Add(w.extendPeriod); len(w.held) == 0 || at.Before(w.extendAt) {
 		w.extendAt = at
@@ -392,18 +407,33 @@ func (w *worker) startHandlers(ds []api.Delivery, session *Session) {
 	jobs := make([]*job, len(ds))
 	for i := range ds {
 		ctx, cancel := context.WithCancelCause(w.handlerCtx)
-		j := &job{Delivery: &ds[i], ctx: ctx, cancel: cancel, running: true, session: session, extendedAt: now}
+		j := &job{Delivery: &ds[i], ctx: ctx, cancel: cancel, session: session, extendedAt: now, prefetched: prefetched}
 		j.report.worker = w
 		j.named = delivery{token: j.Token, client: w.client, held: ctx, patience: w.longestOutage(), stopping: w.stopCtx}
-		w.watchTimeout(j)
-		w.held[j.Token] = j
-		w.running++
+		w.held[j.Token], jobs[i] = j, j
+	}
+	if prefetched || session == w.buffer.invitedIn {
+		w.hold(jobs, now)
+		return
+	}
+	for _, j := range jobs {
+		w.markRunning(j)
 		if reason, ok := w.earlyRevocations[j.Token]; ok {
 			w.revoke(j.Token, reason)
 		}
-		jobs[i] = j
 	}
 	w.start(jobs)
+}
+
+// markRunning gives a handler's slot to j.
+func (w *worker) markRunning(j *job) {
+	j.running = true
+	w.running++
+	if j.session == w.session {
+		w.runningInSession++
+	}
+	w.buffer.noteStart(j)
+	w.watchTimeout(j)
 }
 
 // errExited is the error of a handler that called runtime.Goexit, as testing.T.FailNow does.

@@ -175,6 +175,7 @@ paths:
         - {$ref: "#/components/parameters/Session"}
         - {$ref: "#/components/parameters/Slots"}
         - {$ref: "#/components/parameters/PullNumber"}
+        - {$ref: "#/components/parameters/Handlers"}
         - {$ref: "#/components/parameters/Accept"}
       requestBody: {$ref: "#/components/requestBodies/OptionalSettlements"}
       responses:
@@ -184,6 +185,7 @@ paths:
             Fairlead-State: {$ref: "#/components/headers/State"}
             Fairlead-Concurrency: {schema: {type: integer, format: int64}, required: true, description: "the capsule's, which all its workers share"}
             Fairlead-Limited: {schema: {enum: [concurrency]}, required: false, description: "workers have free handlers, and the capsule has no free slot"}
+            Fairlead-Prefetch: {schema: {enum: [all, keep_one]}, required: false, description: "for a pull with Fairlead-Handlers: the worker may hold jobs that wait for a handler"}
             Fairlead-Overlap: {schema: {enum: [backlog]}, required: false, description: "for a numbered pull: send further ones while one is open"}
             Fairlead-Dropped: {$ref: "#/components/headers/Dropped"}
           content:
@@ -228,6 +230,7 @@ paths:
             Fairlead-Give-Way-At: {description: "the delivery's give_way_at", schema: {type: string, format: date-time}, required: false}
             Fairlead-Concurrency: {schema: {type: integer, format: int64}, required: true}
             Fairlead-Limited: {schema: {enum: [concurrency]}, required: false}
+            Fairlead-Prefetch: {schema: {enum: [all, keep_one]}, required: false}
             Fairlead-Overlap: {schema: {enum: [backlog]}, required: false}
             Fairlead-Fence: {schema: {type: integer, format: int64}, required: true}
             Fairlead-Id: {schema: {type: string}, required: false}
@@ -1455,6 +1458,7 @@ components:
     Lease: {name: lease, in: query, description: "how long a delivery may take until it is settled or extended, 10ms to 24h. Default: the capsule's, for extend the delivery's own", schema: {$ref: "#/components/schemas/Duration"}}
     Session: {name: session, in: query, description: "the session that holds what is pulled, or connection: this connection is the session", schema: {type: string}}
     Slots: {name: Fairlead-Slots, in: header, description: "with a session: how many jobs it can run at once. A capsule without a written concurrency allows the sum over its live sessions", schema: {type: integer, format: int64, minimum: 1, maximum: 100000}}
+    Handlers: {name: Fairlead-Handlers, in: header, description: "with Fairlead-Slots: asks for an invitation to prefetch, and says how many of the slots are handlers", schema: {type: integer, format: int64, minimum: 1, maximum: 100000}}
     PullNumber: {name: Fairlead-Pull-Number, in: header, description: "with Fairlead-Slots: the pull's place among those of its session. A pull gets jobs only after all pulls with lower numbers have ended", schema: {type: integer, format: int64, minimum: 1}}
     Accept: {name: Accept, in: header, description: "application/vnd.fairlead.frames asks for frames", schema: {type: string}}
     SnoozeDelay: {name: delay, in: query, required: true, description: at most 3654d, schema: {$ref: "#/components/schemas/Duration"}}
@@ -1733,7 +1737,7 @@ components:
       required: [token, result]
       properties:
         token: {type: string}
-        result: {description: "ack: done. nack: try again. reject: to the dead letters. snooze: try later without using an attempt. extend: still on it", enum: [ack, nack, reject, snooze, extend]}
+        result: {description: "ack: done. nack: try again. reject: to the dead letters. snooze: try later without using an attempt. extend: still on it. unstarted: a prefetched job returns to its place", enum: [ack, nack, reject, snooze, extend, unstarted]}
         delay: {$ref: "#/components/schemas/Duration", description: "required for snooze, optional for nack. Default: the queue's backoff"}
         reason: {type: string, description: "of nack, reject and snooze, and of an ack with the cause error"}
         lease: {$ref: "#/components/schemas/Duration", description: "of extend. Default: the delivery's own"}
@@ -2089,6 +2093,7 @@ components:
         running: {type: integer, format: int64}
         acks: {type: integer, format: int64}
         failures: {type: integer, format: int64, description: "nacks, rejections, timeouts and expired leases"}
+        prefetch: {enum: [all, keep_one, ordering, in_flight, rate, max_attempts, fixed_concurrency, isolation, standby, draining, few_handlers, no_backlog], description: "if the worker asks to prefetch: its invitation, which is all or keep_one, or else why it has none"}
         jobs: {type: array, maxItems: 100, items: {$ref: "#/components/schemas/WorkerJob"}, description: "revoked jobs first, and then the oldest"}
     WorkerJob:
       type: object

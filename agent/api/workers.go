@@ -26,6 +26,8 @@ type Worker struct {
 	Running          int     `json:"running"`
 	Acks             uint64  `json:"acks"`
 	Failures         uint64  `json:"failures"` // nacks, rejections, timeouts and expired leases
+	// Prefetch is the answer to its latest pull that has asked for an invitation to prefetch, or "".
+	Prefetch Prefetch `json:"prefetch,omitempty"`
 	// Jobs lists up to MaxWorkerJobs running jobs. Revoked jobs come first, and then the oldest.
 	Jobs []WorkerJob `json:"jobs"`
 }

@@ -45,6 +45,7 @@
 // With FAIRLEAD_TEST_KINDS="a,b" in its environment, a worker has one handler for each of these kinds, which sets its own kind as the output.
 // With FAIRLEAD_TEST_HOOK=1, it prints {"event":"failed","seq":17,"key":"acme","error":"…"} for each failure that its error hook gets.
 // That is Node's onError, with allFailures. In a client without such an option, it is a handler of the client's log.
+// With FAIRLEAD_TEST_PREFETCH=3, a worker has the option prefetch with that value.
 // With "A+B" as the capsule, the process runs a worker for each. Workers abandon a handler one second past its time limit.
 //
 // "follow QUEUE" publishes, for the key "a&b", the jobs "first" ({"report":true,"ms":300}, cost 7, timeout 1m) and "second" (delayed

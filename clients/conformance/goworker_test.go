@@ -75,10 +75,11 @@ func goworker(args []string) error {
 	if os.Getenv(hookVariable) != "" {
 		slog.SetDefault(slog.New(failureHook{slog.NewTextHandler(os.Stderr, nil)}))
 	}
+	prefetch, _ := strconv.Atoi(os.Getenv(prefetchVariable))
 	var workers errgroup.Group
 	for capsule := range strings.SplitSeq(args[1], "+") {
 		workers.Go(func() error {
-			return client.Work(ctx, capsule, concurrency, counted, client.AbandonAfter(time.Second), client.Use(around("outer"), around("inner"), remember))
+			return client.Work(ctx, capsule, concurrency, counted, client.AbandonAfter(time.Second), client.Prefetch(prefetch), client.Use(around("outer"), around("inner"), remember))
 		})
 	}
 	err = workers.Wait()

@@ -39,17 +39,20 @@ type received struct {
 
 // A heldPull waits for the test to answer it.
 type heldPull struct {
-	number, max int
-	answer      chan pullAnswer
+	number, max     int
+	slots, handlers int
+	answer          chan pullAnswer
 }
 
 type pullAnswer struct {
-	jobs        []int
-	payload     string // of the jobs; by default, each runs until the test ends it
-	invites     bool
-	unavailable []int // the jobs whose carried results have failed
-	breaks      bool  // the connection ends without a response
-	atHangUp    bool  // the response is written only when the worker has hung up
+	jobs         []int
+	payload      string // of the jobs; by default, each runs until the test ends it
+	keys, levels string // of the jobs, with one character for each; by default, they have none
+	invites      bool
+	prefetch     api.Prefetch
+	unavailable  []int // the jobs whose carried results have failed
+	breaks       bool  // the connection ends without a response
+	atHangUp     bool  // the response is written only when the worker has hung up
 }
 
 func newScript(t *testing.T, p program, concurrency int) *script {
@@ -124,6 +127,8 @@ func (s *script) serveSettle(w http.ResponseWriter, r *http.Request) {
 func (s *script) servePull(w http.ResponseWriter, r *http.Request) {
 	p := &heldPull{answer: make(chan pullAnswer, 1)}
 	p.number, _ = strconv.Atoi(r.Header.Get(api.HeaderPullNumber))
+	p.slots, _ = strconv.Atoi(r.Header.Get(api.HeaderSlots))
+	p.handlers, _ = strconv.Atoi(r.Header.Get(api.HeaderHandlers))
 	p.max, _ = strconv.Atoi(r.URL.Query().Get("max"))
 	list := s.readSettlements(r)
 	s.pulls <- p // first, so that a test which has seen a result also sees its pull
@@ -145,6 +150,9 @@ func (s *script) servePull(w http.ResponseWriter, r *http.Request) {
 	if a.invites {
 		w.Header().Set(api.HeaderOverlap, "backlog")
 	}
+	if a.prefetch != "" {
+		w.Header().Set(api.HeaderPrefetch, string(a.prefetch))
+	}
 	_, _ = w.Write(s.frames(a))
 }
 
@@ -162,15 +170,20 @@ func (s *script) frames(a pullAnswer) (body []byte) {
 	if len(a.unavailable) > 0 {
 		add(failed, "")
 	}
-	for _, job := range a.jobs {
+	for i, job := range a.jobs {
 		payload := a.payload
 		if payload == "" {
 			payload = fmt.Sprintf(`{"call":"job","gate":%q}`, s.gate(job))
 		}
 		now := time.Now().UTC()
-		add(api.Delivery{
-			Token: strconv.Itoa(job), Seq: uint64(job), Queue: "q", Attempt: 1, EnqueuedAt: now, Deadline: now.Add(time.Hour),
-		}, payload)
+		d := api.Delivery{Token: strconv.Itoa(job), Seq: uint64(job), Queue: "q", Attempt: 1, EnqueuedAt: now, Deadline: now.Add(time.Hour)}
+		if a.keys != "" {
+			d.Key = a.keys[i : i+1]
+		}
+		if a.levels != "" {
+			d.Priority = int(a.levels[i] - '0')
+		}
+		add(d, payload)
 	}
 	return body
 }

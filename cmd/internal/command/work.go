@@ -98,6 +98,7 @@ func (a *app) workCommand() *cobra.Command {
 	}
 	flags := command.Flags()
 	concurrency := addNumberFlag(command, "concurrency", 1, 500, "how many jobs run at once, at most 500")
+	prefetch := flags.Uint8("prefetch", 0, "hold up to this many further jobs for each one that can run, during a backlog of short jobs")
 	var lease time.Duration
 	addDurationFlag(command, &lease, "lease", time.Second, "the length of each job's lease (default: the capsule's lease setting)")
 	untilEmpty := flags.Bool("exit-when-empty", false, "exit when no job is due or running; wait for rate limits, but not for paused queues, jobs of the future, or a plan that allows no start within 90s")
@@ -108,7 +109,7 @@ func (a *app) workCommand() *cobra.Command {
 		if err := checkWorkArguments(command, args); err != nil {
 			return err
 		}
-		options := []client.Option{client.Lease(lease), client.Limit(*limit), client.Logger(slog.New(slog.NewTextHandler(a.stderr, nil)))}
+		options := []client.Option{client.Lease(lease), client.Limit(*limit), client.Prefetch(int(*prefetch)), client.Logger(slog.New(slog.NewTextHandler(a.stderr, nil)))}
 		if *untilEmpty {
 			options = append(options, client.UntilEmpty())
 		}
@@ -138,6 +139,8 @@ func (a *app) workCommand() *cobra.Command {
 func checkWorkArguments(command *cobra.Command, args []string) error {
 	dash, posts := command.ArgsLenAtDash(), command.Flags().Changed("url")
 	switch {
+	case command.Flags().Changed("prefetch") && command.Flags().Changed("exit-when-empty"):
+		return usagef("a worker with --exit-when-empty prefetches nothing: leave one of the two flags out")
 	case posts && (dash >= 0 || len(args) != 1):
 		return usagef("with --url, name one CAPSULE and no command")
 	case posts:

@@ -31,6 +31,20 @@ connects. Workers of other agents are not listed.`,
 	return command
 }
 
+// prefetchObstacles explains why a worker that asks is not invited to prefetch.
+var prefetchObstacles = map[api.Prefetch]string{
+	api.NoPrefetchOrdering:    "one of its queues has ordered_keys or a single active consumer",
+	api.NoPrefetchInFlight:    "one of its queues, or a plan, limits the running jobs",
+	api.NoPrefetchRate:        "one of its queues, or a plan, has a rate or a budget",
+	api.NoPrefetchAttempts:    "one of its queues allows fewer than three attempts",
+	api.NoPrefetchConcurrency: "its capsule has a fixed concurrency",
+	api.NoPrefetchIsolation:   "a job that may have crashed a worker must run in isolation",
+	api.NoPrefetchStandby:     "its capsule is a standby, or is failing its jobs",
+	api.NoPrefetchDraining:    "the agent is draining",
+	api.NoPrefetchFewHandlers: "it has fewer than four handlers, and a queue keeps slots for quiet tenants",
+	api.NoPrefetchBacklog:     "its queues have no backlog",
+}
+
 func printWorkers(w io.Writer, list *api.WorkerList) {
 	if len(list.Workers) == 0 {
 		fmt.Fprintln(w, "no worker is connected to this agent")
@@ -45,6 +59,11 @@ func printWorkers(w io.Writer, list *api.WorkerList) {
 		t.row(cmp.Or(p.Host, "-"), numberOrDash(p.PID), numberOrDash(p.Slots), p.Running, p.Acks, p.Failures, formatSeconds(p.ConnectedSeconds))
 	}
 	t.flush()
+	for _, p := range list.Workers {
+		if why := prefetchObstacles[p.Prefetch]; why != "" {
+			fmt.Fprintf(w, "the worker with the PID %s prefetches nothing, because %s\n", numberOrDash(p.PID), why)
+		}
+	}
 	if slices.ContainsFunc(list.Workers, func(p api.Worker) bool { return p.Running > 0 }) {
 		fmt.Fprintln(w)
 		printWorkerJobs(w, list.Workers)

@@ -121,6 +121,8 @@ type Capsule struct {
 	parkedCredit  int              // jobs requested by a take that may wait at the leader, or 0
 	delivered     uint64
 	lastDelivery  time.Time
+	backlogAt     time.Time // when a take last showed a lasting backlog
+	keptSlotsAt   time.Time // when one last showed that a leader keeps slots for quiet tenants
 	takes         uint64
 	emptyTakes    uint64
 	draining      bool

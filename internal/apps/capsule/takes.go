@@ -186,6 +186,7 @@ func (c *Capsule) recordTakeResult(s *source, r *leader.TakeResult, woken bool, 
 	}
 	s.leaderless, s.unconstrained = r.State == leader.Wait, r.State != leader.Wait && !r.Tight
 	s.keepsSlots = r.Tight && s.def.KeepsSpareSlots()
+	c.noteBacklog(s, s.keepsSlots || r.Lasting > 0, now)
 	if s.standby {
 		s.nextStandbyPoll = now.Add(standbyPollFactor * c.o.PollInterval)
 	}

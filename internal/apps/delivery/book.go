@@ -43,10 +43,11 @@ type Leaders interface {
 type Owner interface {
 	// Name returns the capsule's name.
 	Name() string
-	// Concurrency, Limited and InvitesOverlap describe the capsule in the response to a pull. They can change at any time.
+	// Concurrency, Limited, InvitesOverlap and Prefetch describe the capsule in the response to a pull. They can change at any time.
 	Concurrency() int
 	Limited() bool
 	InvitesOverlap() bool
+	Prefetch(handlers int) api.Prefetch
 	// Released reports that n jobs of a queue have freed their slots. how says how their deliveries ended.
 	Released(queue string, n int, how queue.Result)
 	// Failed reports a failed job, just before its slot is released. wait is the time until its retry, or [queue.Backoff].

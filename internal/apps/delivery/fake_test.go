@@ -141,6 +141,7 @@ type fakeOwner struct {
 func (*fakeOwner) Concurrency() int                                    { return 1 }
 func (*fakeOwner) Limited() bool                                       { return false }
 func (*fakeOwner) InvitesOverlap() bool                                { return false }
+func (*fakeOwner) Prefetch(int) api.Prefetch                           { return "" }
 func (*fakeOwner) Name() string                                        { return "" }
 func (*fakeOwner) Failed(*broker.Message, queue.Result, time.Duration) {}
 

@@ -59,12 +59,13 @@ const (
 	Unwritten   // the response could not be written
 	Drained     // returned because the agent stopped
 	Snoozed
-	TimedOut // the attempt reached its time limit
-	Revoked  // cancelled, moved to another agent, or the consumer lease was lost; must stay last
+	Unstarted // a worker has prefetched the job, and given it back
+	TimedOut  // the attempt reached its time limit
+	Revoked   // cancelled, moved to another agent, or the consumer lease was lost; must stay last
 )
 
 var resultNames = [...]string{
-	"undelivered", "ack", "already_finished", "nack", "reject", "expired", "session_lost", "unwritten", "drained", "snooze", "timeout", "revoked",
+	"undelivered", "ack", "already_finished", "nack", "reject", "expired", "session_lost", "unwritten", "drained", "snooze", "unstarted", "timeout", "revoked",
 }
 
 // String returns the result's name, as used in metric labels.

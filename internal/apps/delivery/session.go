@@ -34,6 +34,7 @@ type Session struct {
 	slots    atomic.Int64 // see DeclareSlots
 	// overdueCount is the length of overdue. Capsules read it without Book.mu.
 	overdueCount atomic.Int64
+	prefetch     atomic.Value // an api.Prefetch; see NotePrefetch
 
 	// Guarded by Book.mu.
 	ended    bool

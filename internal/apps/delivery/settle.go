@@ -208,6 +208,8 @@ func (b *Book) nackLocked(w waiter, e *entry, s *Settlement, now instant) {
 	e.state, e.settler, e.settledAt = returning, w, now
 	ret := pendingReturn{m: e.m, entry: e, settlement: s.toQueueSettlement(), result: Nacked}
 	switch {
+	case s.result == api.Unstarted:
+		ret.result = Unstarted
 	case e.revoked == api.RevokedTimeout && s.stop != queue.AgentStop: // see Book.lapsed
 		ret = e.timeoutReturn(s.cost)
 	case isInKindGrace(e, s):

@@ -52,6 +52,9 @@ type Settlement struct {
 // toQueueSettlement converts the app's report s to the type that the queue's leader uses. It leaves the fields that
 // identify the job unset.
 func (s *Settlement) toQueueSettlement() queue.Settlement {
+	if s.result == api.Unstarted {
+		return queue.Settlement{Result: queue.Unused, Reason: queue.NotNeeded}
+	}
 	return queue.Settlement{
 		Result: queue.Result(s.result), Delay: s.delay, Reason: s.reason, WholeKey: s.wholeKey, WholeQueue: s.wholeQueue,
 		Cost: s.cost, Output: s.output, OutputDropped: s.dropped, Pause: s.pause, Room: s.room, NoWork: s.noWork, Progress: s.progress,
@@ -87,6 +90,10 @@ func parseSettlement(a *api.Settlement) (Settlement, error) {
 	}
 	switch a.Result {
 	case api.Ack, api.Nack, api.Reject, api.Snooze, api.Extend:
+	case api.Unstarted:
+		if *a != (api.Settlement{Token: a.Token, Result: a.Result}) {
+			return s, errors.New(`the result "unstarted" takes no other field than the token: remove the others`)
+		}
 	default:
 		return s, fmt.Errorf("the result %.32q is not valid: use ack, nack, reject, snooze or extend", a.Result)
 	}

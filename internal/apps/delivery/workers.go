@@ -19,6 +19,9 @@ func (b *Book) Identify(s *Session, host string, pid int) {
 // DeclareSlots records how many jobs the session can run at once. It takes no lock, because every pull calls it.
 func (s *Session) DeclareSlots(n int) { s.slots.Store(int64(n)) }
 
+// NotePrefetch records the answer to the session's request to prefetch, for the list of workers. It takes no lock.
+func (s *Session) NotePrefetch(answer api.Prefetch) { s.prefetch.Store(answer) }
+
 // countLocked adds the end of a delivery to the totals of the session's process. It does nothing on a nil receiver.
 func (s *Session) countLocked(how Result) {
 	if s == nil {
@@ -109,6 +112,9 @@ func (b *Book) snapshotWorkers() (map[*process]*workerSnapshot, instant) {
 		}}
 		for s := range p.sessions {
 			w.Slots += int(s.slots.Load())
+			if answer, _ := s.prefetch.Load().(api.Prefetch); answer != "" && (w.Prefetch == "" || answer < w.Prefetch) { // in any order
+				w.Prefetch = answer
+			}
 			for _, j := range s.overdue { // describe sorts them
 				if j.revoked == api.RevokedCancelled {
 					w.running = append(w.running, j)

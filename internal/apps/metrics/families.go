@@ -56,7 +56,7 @@ var (
 var (
 	published = counter("fairlead_published_total", "Jobs published through this agent, by result: stored, duplicate, delayed, or the code of the error. Malformed requests do not count.", "queue", "result")
 	delivered = counter("fairlead_delivered_total", "Deliveries of jobs to apps.", "queue", "priority")
-	settled   = counter("fairlead_settled_total", "Ended deliveries. The result label is ack, nack, reject, snooze, timeout, expired, session_lost, drained, unwritten, revoked or already_finished. With unwritten, the app disconnected before receiving the job. With revoked, the job was cancelled or the consumer lease was lost. With already_finished, another delivery was acked first.", "queue", "result")
+	settled   = counter("fairlead_settled_total", "Ended deliveries. The result label is ack, nack, reject, snooze, unstarted, timeout, expired, session_lost, drained, unwritten, revoked or already_finished. With unwritten, the app disconnected before receiving the job. With revoked, the job was cancelled or the consumer lease was lost. With already_finished, another delivery was acked first.", "queue", "result")
 	costs     = counter("fairlead_delivered_cost_total", "The declared cost of deliveries.", "queue")
 	isolated  = counter("fairlead_isolated_total", "Redeliveries of jobs that a worker crash interrupted. The isolation label is \"suspect\" (the job shares its worker with fewer jobs) or \"alone\".", "queue", "isolation")
 	wait      = histogram("fairlead_wait_seconds", "Time from storing a job to its first delivery. Noisy tenants have far more backlog or worker time than the others.", waitBuckets, "queue", "tenants")

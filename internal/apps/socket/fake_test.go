@@ -217,6 +217,7 @@ func (*fakeAgent) WakeCapsules(string)                                 {}
 func (*fakeAgent) Concurrency() int                                    { return 1 }
 func (*fakeAgent) Limited() bool                                       { return false }
 func (*fakeAgent) InvitesOverlap() bool                                { return false }
+func (*fakeAgent) Prefetch(int) api.Prefetch                           { return api.NoPrefetchBacklog }
 func (*fakeAgent) Name() string                                        { return "" }
 func (*fakeAgent) Failed(*broker.Message, queue.Result, time.Duration) {}
 

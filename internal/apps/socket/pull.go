@@ -36,6 +36,7 @@ type pullParams struct {
 	request   capsule.Request
 	lease     time.Duration
 	session   *delivery.Session
+	handlers  int  // how many of the declared slots are handlers, if the worker asks to prefetch; otherwise 0
 	overflows bool // it is a further pull that has found no spare connection
 	// awaitSettlements waits for the settlements that were sent with the pull, and returns those that failed.
 	awaitSettlements func() []api.SettleResult
@@ -74,6 +75,9 @@ func (x *exchange) readPullParams() (*pullParams, error) {
 	if err := x.readPullNumber(t); err != nil {
 		return nil, err
 	}
+	if err := x.readHandlers(t); err != nil {
+		return nil, err
+	}
 	x.w.Header()[api.HeaderConcurrency] = []string{strconv.Itoa(settings.Concurrency)}
 	return t, nil
 }
@@ -95,6 +99,34 @@ func (x *exchange) readPullNumber(t *pullParams) error {
 	}
 	t.request.Number, t.request.Response = uint64(number), x.r.Context() // the server ends that context after the handler
 	return nil
+}
+
+// readHandlers parses the Fairlead-Handlers header, and stores its value in the pull's parameters.
+func (x *exchange) readHandlers(t *pullParams) error {
+	values := x.r.Header[api.HeaderHandlers]
+	if len(values) == 0 {
+		return nil
+	}
+	handlers, err := parse.Int(values[0])
+	switch {
+	case len(values) > 1:
+		return badRequest("%s is given %d times: give it once", api.HeaderHandlers, len(values))
+	case t.request.Slots == 0:
+		return badRequest("the header %s needs a session and the header %s: add them, or leave it out", api.HeaderHandlers, api.HeaderSlots)
+	case err != nil || handlers < 1 || handlers > int64(t.request.Slots):
+		return badRequest("the header %s cannot be %.32q%s: use a number from 1 to that of %s", api.HeaderHandlers, values[0], parse.Detail(err), api.HeaderSlots)
+	}
+	t.handlers = int(handlers)
+	return nil
+}
+
+// invitePrefetch answers a pull's request to prefetch.
+func (x *exchange) invitePrefetch(t *pullParams, owner delivery.Owner) {
+	answer := owner.Prefetch(t.handlers)
+	t.session.NotePrefetch(answer)
+	if delete(x.w.Header(), api.HeaderPrefetch); answer.Invites() { // a pull can fetch more than once
+		x.w.Header()[api.HeaderPrefetch] = []string{string(answer)}
+	}
 }
 
 func unknownSession() *api.Error {
@@ -224,6 +256,9 @@ func (x *exchange) fetch(t *pullParams) ([]*broker.Message, delivery.Owner, erro
 		x.w.Header()[api.HeaderConcurrency] = []string{strconv.Itoa(owner.Concurrency())}
 		if owner.Limited() {
 			x.w.Header()[api.HeaderLimited] = []string{"concurrency"}
+		}
+		if t.handlers > 0 {
+			x.invitePrefetch(t, owner)
 		}
 		if t.request.Number > 0 && !t.overflows && owner.InvitesOverlap() {
 			x.w.Header()[api.HeaderOverlap] = []string{"backlog"}
