@@ -85,6 +85,11 @@ func (f *prefetchFleet) waitOf(priority string) time.Duration {
 
 func TestPrefetchGivesABusyTenantMoreWork(t *testing.T) {
 	var finished [2]int64
+	t.Cleanup(func() {
+		if 10*finished[1] < 18*finished[0] {
+			t.Errorf("%d jobs a second with prefetch, and %d without: want 1.8 times as many", finished[1], finished[0])
+		}
+	})
 	for i, each := range []int{0, 3} {
 		harness.RunVirtually(t, fmt.Sprint("prefetch ", each), func(t *testing.T) {
 			f := startPrefetchFleet(t, "", "")
@@ -95,7 +100,6 @@ func TestPrefetchGivesABusyTenantMoreWork(t *testing.T) {
 			before := f.finished.Load()
 			time.Sleep(time.Second)
 			finished[i] = f.finished.Load() - before
-			t.Log(finished[i], "jobs a second")
 		})
 	}
 }
@@ -164,7 +168,7 @@ func TestAWorkerLearnsWhyItMayNotPrefetch(t *testing.T) {
 			f.work(1, handlers, client.Prefetch(3))
 			time.Sleep(500 * time.Millisecond)
 			harness.WantText(t, f.MustRun("workers", "-o", "table"), c.says)
-			harness.WantText(t, f.MustRun("workers", "-o", "json"), fmt.Sprintf(`"slots":%d,`, handlers))
+			harness.WantText(t, f.MustRun("workers", "-o", "json"), fmt.Sprintf(`"slots": %d,`, handlers))
 		})
 	}
 }
@@ -176,7 +180,7 @@ func TestJobsWithLocksAreNotPrefetched(t *testing.T) {
 		f.work(1, 8, client.Prefetch(3))
 		for range 10 {
 			time.Sleep(150 * time.Millisecond)
-			harness.WantText(t, f.MustRun("workers", "-o", "json"), `"slots":8,`)
+			harness.WantText(t, f.MustRun("workers", "-o", "json"), `"slots": 8,`)
 		}
 	})
 }
