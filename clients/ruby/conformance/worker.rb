@@ -295,6 +295,7 @@ def run_workers(workers, _concurrency) = Fairlead.run(*workers)
 def work(name, concurrency)
   Fairlead.configuration.logger = Hook if ENV.key?("FAIRLEAD_TEST_HOOK")
   options = { concurrency:, abandon_after: 1, middleware: [around("outer"), around("inner")] }
+  options[:prefetch] = Integer(ENV.fetch("FAIRLEAD_TEST_PREFETCH", "0"))
   kinds = ENV.fetch("FAIRLEAD_TEST_KINDS", nil)&.dup&.force_encoding(Encoding::UTF_8)&.split(",")
   handlers = kinds&.to_h { |kind| [kind, ->(message) { message.output = kind }] }
   block = method(:handle) unless handlers

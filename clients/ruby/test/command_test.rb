@@ -118,10 +118,24 @@ class CommandTest < Minitest::Test
     assert_includes check.call("--capsule", "spare").finish(78), 'the agent has no capsule "spare": use one of default'
   end
 
+  def test_prefetch_asks_the_agent_for_an_invitation
+    answers = [[], %w[--prefetch 3]].each_with_index.map do |flags, number|
+      agent = Agent.new(default: { retry: { max_attempts: 2 } })
+      @env.merge!(agent.env)
+      ruby("-I#{GEM}/lib", "-r#{APP}", "-e", "CountJob.perform_later(:acme, #{number})").finish
+      worker = start("-r", APP, "-q", "default", *flags)
+      eventually("the job is done") { done.include?(number) }
+      agent.workers.map { |listed| listed["prefetch"] }.tap { worker.stop }
+    end
+
+    assert_equal [[nil], ["max_attempts"]], answers
+  end
+
   def test_bad_arguments_name_the_cause
     {
       [] => "run it in a Rails app", %w[-r none.rb] => "none.rb", %w[-c 0] => "1 or more", %w[-c many] => "-c many", %w[--nope] => "--nope",
-      %w[-q a,,b] => "empty name", %w[-q a --capsule b] => "not both", %w[default] => "unexpected argument default"
+      %w[-q a,,b] => "empty name", %w[-q a --capsule b] => "not both", %w[default] => "unexpected argument default",
+      %w[--prefetch -1] => "--prefetch must be from 0 to 100000", %w[--prefetch 100001] => "from 0 to 100000", %w[--prefetch x] => "--prefetch x"
     }.each { |arguments, cause| assert_includes start(*arguments).finish(2), cause }
   end
 

@@ -1,5 +1,6 @@
 # frozen_string_literal: true
 
+require_relative "engine/buffer"
 require_relative "message"
 require_relative "outage"
 require_relative "step_store"
@@ -25,6 +26,8 @@ module Fairlead
     # Starts jobs that the engine received at this Unix time.
     def deliver(deliveries, received)
       deliveries.each do |delivery, data|
+        next give_back(delivery["token"]) if delivery["prefetched"] && @worker.stopping?
+
         message = Message.new(data, delivery, StepStore.new(@path, delivery)) { |progress| @engine.tell(:progress, delivery["token"], progress) }
         @lock.synchronize { @messages[message.token] = message }
         Thread.new { work(Outage::Run.new(message, @path, received, delivery["deadline"], @worker)) }.name = "fairlead job"
@@ -45,6 +48,12 @@ module Fairlead
     end
 
     private
+
+    # The engine has passed this job on before it heard of the stop.
+    def give_back(token)
+      @engine.tell(:stop)
+      @engine.tell(:ended, { token:, result: Engine::Buffer::UNSTARTED })
+    end
 
     def work(run)
       message = run.message

@@ -15,10 +15,10 @@ module Fairlead
   #
   # Each part has a thread and a connection of its own, so that none waits behind another: the Puller, the Session, the Extender, the
   # Watchdog, the Reporter, and a Settler for each queue. They share a State. A job is held from its pull until the agent has answered
-  # its settlement.
+  # its settlement. A worker that asks to prefetch also has a Buffer.
   class Engine
     # Durations are seconds. With a nil path, each connection looks for the agent when it opens.
-    Settings = Struct.new(:capsule, :concurrency, :slots, :lease, :path, :abandon_after, :process_id, :pid, keyword_init: true)
+    Settings = Struct.new(:capsule, :concurrency, :slots, :prefetch, :lease, :path, :abandon_after, :process_id, :pid, keyword_init: true)
 
     HANG_UP = 2.0 # seconds that a stopping worker waits for the answers to its last pulls
     FLUSH = 10.0 # seconds that it waits, after its last handler, until the agent has heard of all jobs
@@ -27,7 +27,7 @@ module Fairlead
     def initialize(settings, events, helper = nil)
       @settings = settings
       @events = events
-      @state = State.new(settings, events)
+      @state = State.new(settings, events, method(:settle))
       @puller = Puller.new(settings, @state, settle: method(:settle), background: method(:background))
       @reporter = Reporter.new(settings)
       @session = Session.new(settings, @state, @reporter)
@@ -37,6 +37,7 @@ module Fairlead
 
     def start
       pulling, = [@puller, @session, @reporter, @watchdog, Extender.new(@settings, @state)].map { |part| background { part.run } }
+      background { @state.buffer.run } if @state.buffer
       background { drain(pulling) }
     end
 
@@ -73,7 +74,9 @@ module Fairlead
       @state.change do
         held = @state.held.fetch(settlement[:token])
         held.running = false
+        @state.buffer&.ended(held, settlement)
         next @state.held.delete(held.token) if held.cut_off
+        next @state.buffer.give_back(held) if settlement[:result] == Buffer::UNSTARTED
 
         final = held.final(settlement)
         settle(final) if @state.stopping? || !@state.pulls.carry?(held, final)

@@ -30,11 +30,14 @@ module Fairlead
     # past its time limit is abandoned, and a stopping worker waits as long for any revoked job. Each +middleware+ responds to
     # call(message) and yields, the first outermost. With +slots+, the worker declares its concurrency, and that many jobs run unless the
     # agent's configuration sets a limit. Without +helper+, threads of this process extend the leases.
+    #
+    # With +prefetch+, the worker holds up to so many further jobs for each handler, so that a free handler need not wait for the agent.
+    # It does so only during a backlog of short jobs, only if the agent invites it, and never without +slots+.
     def initialize(capsule, handlers = nil, concurrency: 10, lease: nil, socket: nil, abandon_after: 5, middleware: [], slots: true,
-                   helper: true, **kinds, &handler)
+                   prefetch: 0, helper: true, **kinds, &handler)
       @capsule = capsule.to_s
       @settings = Engine::Settings.new(
-        capsule: @capsule, concurrency:, slots:, path: socket && Address.path(socket),
+        capsule: @capsule, concurrency:, slots:, prefetch:, path: socket && Address.path(socket),
         lease: lease && Duration.seconds("lease", lease), abandon_after: Duration.seconds("abandon_after", abandon_after)
       )
       @handler = Kinds.handler(handlers, kinds, handler)
@@ -108,8 +111,14 @@ module Fairlead
     def validate
       concurrency = @settings.concurrency
       raise ArgumentError, "concurrency is #{concurrency.inspect}: use 1 or more" unless concurrency.is_a?(Integer) && concurrency.positive?
+
+      validate_prefetch(@settings.prefetch, Engine::Allowance::MAX_PREFETCH)
       raise ArgumentError, "abandon_after is negative: use 0 seconds or more" if @settings.abandon_after.negative?
       raise ArgumentError, "each middleware must respond to call(message), and yield" unless @middleware.all? { |one| one.respond_to?(:call) }
+    end
+
+    def validate_prefetch(prefetch, most)
+      raise ArgumentError, "prefetch is #{prefetch.inspect}: use 0 to #{most}" unless prefetch.is_a?(Integer) && prefetch.between?(0, most)
     end
 
     # Each middleware sees a pause as Paused, even if the code inside it has swallowed or wrapped that. A test may pass any object as

@@ -1,6 +1,7 @@
 # frozen_string_literal: true
 
 require "optparse"
+require_relative "../engine/allowance"
 require_relative "../errors"
 require_relative "../version"
 require_relative "database"
@@ -23,6 +24,7 @@ module Fairlead
       UNAVAILABLE = 69
       CONFIGURATION = 78
 
+      MAX_PREFETCH = Engine::Allowance::MAX_PREFETCH
       RAILS_APP = "config/environment.rb"
       DEFAULT_QUEUES = { "default" => ["Active Job"] }.freeze # for an app without job classes
 
@@ -69,8 +71,15 @@ module Fairlead
             @options[:concurrency] = number
             @concurrency_given = true
           end
+          prefetch_flag(flags)
           recurring_flags(flags)
           flags.on("--check", "only check the app's settings, and that the agent has the queues or the capsule") { @check_only = true }
+        end
+      end
+
+      def prefetch_flag(flags)
+        flags.on("--prefetch N", Integer, "further jobs to hold for each thread, during a backlog of short jobs (default: 0)") do |number|
+          @options[:prefetch] = number
         end
       end
 
@@ -86,6 +95,7 @@ module Fairlead
         rest = parser.parse(arguments)
         usage("unexpected argument #{rest.first}") unless rest.empty?
         usage("--concurrency must be 1 or more") unless @options[:concurrency].positive?
+        usage("--prefetch must be from 0 to #{MAX_PREFETCH}") unless @options.fetch(:prefetch, 0).between?(0, MAX_PREFETCH)
         usage("--queue has an empty name") if @queues.include?(nil)
         usage("give --queue or --capsule, not both") if @options[:capsule] && !@queues.empty?
       end

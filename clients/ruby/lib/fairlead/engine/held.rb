@@ -9,7 +9,7 @@ module Fairlead
     class Held
       LIMIT_SLACK = 0.25 # seconds around a time limit in which the agent's own revocation is expected
 
-      attr_reader :token, :queue, :lease, :session, :revoked, :revoked_at
+      attr_reader :token, :queue, :key, :priority, :lease, :session, :revoked, :revoked_at
       attr_accessor :running, :abandoned, :extend_at, :limit, :progress
 
       # Set when an ack must not count: the handler was told to stop, and the agent may not know that.
@@ -21,7 +21,7 @@ module Fairlead
       # +lease+ is the worker's own setting, or nil. +session+ is the id of the session that has pulled the job.
       def initialize(delivery, lease, session)
         @session = session
-        @token, @queue, @seq, @key, @kind, @id = delivery.values_at("token", "queue", "seq", "key", "kind", "id")
+        @token, @queue, @seq, @key, @priority, @kind, @id = delivery.values_at("token", "queue", "seq", "key", "priority", "kind", "id")
         now = Duration.now
         left = seconds_until(delivery["deadline"])
         @lease = lease || [left, 1.0].max

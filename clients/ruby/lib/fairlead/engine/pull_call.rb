@@ -1,5 +1,6 @@
 # frozen_string_literal: true
 
+require_relative "allowance"
 require_relative "courier"
 
 module Fairlead
@@ -8,8 +9,9 @@ module Fairlead
     class PullCall
       MAX_SLOTS = 100_000 # the most that the agent lets a worker declare
 
-      # +jobs+ has the metadata and the payload of each. +statuses+ has one for each ack that the pull has carried.
-      Response = Struct.new(:jobs, :statuses, :invites)
+      # +jobs+ has the metadata and the payload of each. +statuses+ has one for each ack that the pull has carried. +invites+ is about
+      # overlapping pulls, and +prefetch+ is the invitation to prefetch, or nil.
+      Response = Struct.new(:jobs, :statuses, :invites, :prefetch)
 
       def initialize(settings, state)
         @settings = settings
@@ -26,7 +28,7 @@ module Fairlead
         answer = with_connection { |connection| connection.call("POST", target(pull), body, headers(pull)) }
         note_limit(answer.headers, pull.slots)
         jobs = frames(answer.body)
-        Response.new(jobs, shift_statuses(jobs, pull.acks), answer.headers.key?("fairlead-overlap"))
+        Response.new(jobs, shift_statuses(jobs, pull.acks), answer.headers.key?("fairlead-overlap"), answer.headers["fairlead-prefetch"])
       end
 
       def hang_up(how)
@@ -47,16 +49,22 @@ module Fairlead
         @lock.synchronize { @idle << @busy.delete(connection) } if connection
       end
 
-      # Only a new pull can declare a slot again, and only the response confirms the acks.
+      # Only a new pull can withdraw the extra slots or declare a slot again, and only the response confirms the acks.
+      def wait(pull)
+        return Duration.spell(Allowance::WINDOW) if pull.extra.positive?
+
+        pull.slots < @settings.concurrency || pull.acks.any? ? "1s" : "30s"
+      end
+
       def target(pull)
-        wait = pull.slots < @settings.concurrency || pull.acks.any? ? "1s" : "30s"
-        query = { max: pull.wanted, wait:, session: pull.session, lease: @settings.lease && Duration.spell(@settings.lease) }
+        query = { max: pull.wanted, wait: wait(pull), session: pull.session, lease: @settings.lease && Duration.spell(@settings.lease) }
         "/v1/capsules/#{Address.escape(@settings.capsule)}/pull?#{Address.query(query)}"
       end
 
       # The agent accepts a number only beside the slots.
       def headers(pull)
-        declaration = @settings.slots ? { "Fairlead-Slots" => [pull.slots, MAX_SLOTS].min, "Fairlead-Pull-Number" => pull.number } : {}
+        declaration = @settings.slots ? { "Fairlead-Slots" => [pull.slots + pull.extra, MAX_SLOTS].min, "Fairlead-Pull-Number" => pull.number } : {}
+        declaration["Fairlead-Handlers"] = [pull.slots, MAX_SLOTS].min if @state.buffer
         { "Accept" => "application/vnd.fairlead.frames", **declaration }
       end
 

@@ -6,7 +6,7 @@ require_relative "settler"
 
 module Fairlead
   class Engine
-    # Takes jobs, never more than there are free handlers. Pulls says when pulls overlap.
+    # Takes jobs, never more than there are free handlers, plus what the Buffer allows. Pulls says when pulls overlap.
     #
     # Each open pull has a thread. Of the other threads, the one that has the turn waits until the next pull is due.
     class Puller
@@ -67,15 +67,16 @@ module Fairlead
         @state.await(@linger_until - Duration.now) { !@pulls.invited || @state.held.each_value.none?(&:running) }
       end
 
-      def wanted
-        @pulls.wanted(@state.session, @state.free) if @state.session && !@state.stalled
+      def wanted(allowance = @state.allowance)
+        @pulls.wanted(@state.session, @state.free + allowance) if @state.session && !@state.stalled
       end
 
       def open_pull
         withdraw unless @pulls.invited == @state.session
-        return unless (jobs = wanted)
+        allowance = @state.allowance # read once, because it changes with the time
+        return unless (jobs = wanted(allowance))
 
-        pull = @pulls.add(jobs, @state.session, @state.slots)
+        pull = @pulls.add(jobs, @state.session, @state.slots, @state.buffer&.extra_slots(allowance) || 0)
         @idle_threads -= 1
         @call.close_idle(keep: 1) unless @pulls.invited
         add_thread if @pulls.invited && @idle_threads.zero?
@@ -104,6 +105,7 @@ module Fairlead
         @pause.reset
         @state.change do
           response.invites ? @pulls.invited = pull.session : withdraw
+          @state.buffer&.note_invitation(response.prefetch, pull.session)
           @state.confirm(pull.acks.slice!(0..), response.statuses).each(&@settle)
           finish(pull, response.jobs)
         end
@@ -130,7 +132,7 @@ module Fairlead
       def finish(pull, jobs)
         @idle_threads += 1
         @pulls.finish(pull, jobs) do |first|
-          @state.take(first.jobs, first.session, first.revoked)
+          @state.take(first)
           @linger_until = Duration.now + (Settler::LINGER + (first.jobs.size * START_TIME)).clamp(..CARRY_WAIT)
           first.jobs = [] # an idle thread keeps no payloads
         end

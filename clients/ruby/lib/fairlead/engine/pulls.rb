@@ -15,8 +15,9 @@ module Fairlead
       MAX_CARRIED_OUTPUT = 16_384 # bytes: a full list of such outputs stays below the 4 MiB that the agent takes
 
       # A pull, from its request until its jobs have started. It carries +acks+ until its response, whose +jobs+ then wait for earlier
-      # pulls. +revoked+ has the reasons, by token, of revocations that may have overtaken that response.
-      Pull = Struct.new(:number, :wanted, :session, :slots, :acks, :jobs, :revoked, keyword_init: true)
+      # pulls. +revoked+ has the reasons, by token, of revocations that may have overtaken that response. Beside the +slots+ of its handlers,
+      # it declares +extra+ ones for jobs that wait in the Buffer.
+      Pull = Struct.new(:number, :wanted, :session, :slots, :extra, :acks, :jobs, :revoked, keyword_init: true)
 
       # The session, if the latest response has invited overlapping pulls.
       attr_accessor :invited
@@ -52,8 +53,8 @@ module Fairlead
         [free, MAX_PULL].min if free > requested / OVERLAP_SHARES
       end
 
-      def add(wanted, session, slots)
-        @open << Pull.new(number: @number += 1, wanted:, session:, slots:, acks: @pending.shift(Settler::MAX_LIST), jobs: [], revoked: {})
+      def add(wanted, session, slots, extra)
+        @open << Pull.new(number: @number += 1, wanted:, session:, slots:, extra:, acks: @pending.shift(Settler::MAX_LIST), jobs: [], revoked: {})
         @open.last
       end
 

@@ -65,6 +65,7 @@ module Fairlead
         @state.change do
           @state.log(:warn, "#{@settings.capsule}: #{why}; trying again") unless @state.away_since || @state.over? || @state.error
           @state.session = nil
+          @state.buffer&.session_ended
           @state.away_since ||= Duration.now
         end
       end

@@ -28,7 +28,8 @@ module Fairlead
       def run
         list = []
         until @state.over? || gather(list).empty?
-          list = @state.confirm(list, @courier.ask(list))
+          list = @state.sendable(list)
+          list = @state.confirm(list, @courier.ask(list)) unless list.empty?
           list.empty? ? @pause.reset : @pause.take
         end
       ensure

@@ -1,6 +1,7 @@
 # frozen_string_literal: true
 
 require "monitor"
+require_relative "buffer"
 require_relative "held"
 require_relative "pulls"
 
@@ -12,6 +13,9 @@ module Fairlead
 
       # The jobs in hand, by token, and the open pulls.
       attr_reader :held, :pulls
+
+      # The Buffer, or nil unless the worker asks to prefetch.
+      attr_reader :buffer
 
       # Why the worker ends, unless it was asked to.
       attr_reader :error
@@ -28,7 +32,8 @@ module Fairlead
       # Whether the handlers cannot run, so that nothing is pulled or extended.
       attr_accessor :stalled
 
-      def initialize(settings, events)
+      # +settle+ is for the Buffer.
+      def initialize(settings, events, settle)
         @settings = settings
         @events = events
         @lock = Monitor.new
@@ -37,17 +42,22 @@ module Fairlead
         @held = {}
         @pulls = Pulls.new
         @stopping = @over = @stalled = @drained = false
+        @buffer = (Buffer.new(settings, self, settle) if settings.slots && settings.prefetch.positive?)
       end
 
       def stopping? = @stopping
       def over? = @over
       def running = held.values.select(&:running)
       def free = @settings.concurrency - held.size
+      def allowance = buffer ? buffer.allowance : 0
       def post(*event) = @events << event
       def log(level, text) = post(:log, level, text)
 
       # How many jobs the open session can run at once. Each handler that an earlier session has started takes a slot away.
       def slots = @settings.concurrency - held.each_value.count { |job| job.running && job.session != session }
+
+      # Returns a condition variable of the lock, for a part that must not wake at each change.
+      def new_condition = @lock.new_cond
 
       # Runs the block under the lock, and wakes those who wait.
       def change
@@ -82,6 +92,7 @@ module Fairlead
           post(:stopping) unless @stopping
           @stopping = true
           @stopped.broadcast
+          buffer&.advance
         end
       end
 
@@ -89,24 +100,35 @@ module Fairlead
         change do
           @stopping = @over = true
           @stopped.broadcast
+          buffer&.close
         end
       end
 
-      # Holds pulled jobs and passes them on, under the lock so that no revocation overtakes them. +revoked+ has those that came first.
-      def take(deliveries, session, revoked)
+      # Holds the jobs of a pull and passes them on, under the lock so that no revocation overtakes them.
+      def take(pull)
         change do
-          deliveries.each { |delivery, _| held[delivery["token"]] = Held.new(delivery, @settings.lease, session) }
-          post(:deliver, deliveries, Process.clock_gettime(Process::CLOCK_REALTIME))
-          revoked.each { |token, reason| revoke(token, reason) if held.key?(token) }
+          pull.jobs.each { |delivery, _| held[delivery["token"]] = Held.new(delivery, @settings.lease, pull.session) }
+          received = Process.clock_gettime(Process::CLOCK_REALTIME)
+          buffer ? buffer.take(pull, received) : post(:deliver, pull.jobs, received)
+          pull.revoked.each { |token, reason| revoke(token, reason) if held.key?(token) }
         end
+      end
+
+      # Returns the settlements without those that only an earlier session could take.
+      def sendable(settlements)
+        buffer ? @lock.synchronize { settlements.reject { |settlement| buffer.stale?(settlement) } } : settlements
       end
 
       # Frees the slots of the jobs whose settlements were answered, and returns the settlements that have to be sent again.
       # A courier deals with one that a pull has found invalid.
       def confirm(settlements, statuses)
-        again, answered = settlements.zip(statuses).partition { |_, status| %w[unavailable invalid].include?(status) }
+        again, answered = settlements.zip(statuses).partition do |settlement, status|
+          status == "unavailable" || (status == "invalid" && settlement[:result] != Buffer::UNSTARTED)
+        end
         change do
           answered.each do |settlement, status|
+            next buffer.confirm(settlement[:token]) if settlement[:result] == Buffer::UNSTARTED
+
             job = held.delete(settlement[:token])
             next if ACCEPTED.include?(status) || job.revoked
 
@@ -120,6 +142,7 @@ module Fairlead
         change do
           job = held[token]
           next pulls.revoke_early(token, reason) unless job
+          next if !job.running && buffer&.revoke(job)
           next unless job.revoke(reason, Duration.now)
 
           log(:warn, "#{job} was revoked: #{job.revoked}")
