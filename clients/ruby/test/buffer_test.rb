@@ -144,6 +144,25 @@ class BufferTest < Minitest::Test
     assert_equal [8, 7, 9, 5, 6, 10], started.drop(4)
   end
 
+  def test_the_search_for_the_next_job_never_ends_too_early
+    random = Random.new(1)
+    deliver(1..4)
+    running = (1..4).to_h { |seq| [seq, "a"] }
+    waiting = (5..99).to_h { |seq| [seq, { queue: %w[q r].sample(random:), key: [*"a".."f"].sample(random:), priority: random.rand(3) }] }
+    deliver(waiting)
+    expected = Array.new(waiting.size) do
+      finish(running.keys.sample(random:).tap { |seq| running.delete(seq) })
+      plain_choice(waiting, running.values).tap { |seq| running[seq] = waiting.delete(seq)[:key] }
+    end
+
+    assert_equal expected, started.drop(4)
+  end
+
+  def plain_choice(waiting, running_keys)
+    queue = waiting.values.first[:queue]
+    waiting.select { |_, job| job[:queue] == queue }.min_by { |seq, job| [job[:priority], running_keys.count(job[:key]), seq] }.first
+  end
+
   def test_the_last_handler_is_kept_from_prefetched_jobs_even_after_the_invitation_has_ended
     invite("keep_one")
     invite(nil)

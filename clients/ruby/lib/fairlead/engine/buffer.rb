@@ -24,6 +24,8 @@ module Fairlead
         @settle = settle
         @allowance = Allowance.new(settings.concurrency, settings.prefetch)
         @waiting = [] # the oldest first
+        @levels = Hash.new(0) # how many of them have each level
+        @tenants = Hash.new(0) # and each tenant
         @returning = {} # the jobs that went back, by token, until the agent has answered
         @running = Hash.new(0) # the running handlers, by tenant
         @busy = 0 # their sum
@@ -80,7 +82,7 @@ module Fairlead
       # Gives the handler of a job to the next one. +settlement+ says how the job has ended.
       def ended(job, settlement)
         @busy -= 1
-        @running.delete(job.key) if (@running[job.key] -= 1).zero?
+        count(@running, job.key, -1)
         @allowance.note_end(Duration.now) unless settlement[:result] == UNSTARTED
         advance
       end
@@ -90,6 +92,7 @@ module Fairlead
         starting = []
         while @busy < @concurrency && (index = next_index)
           starting << @waiting.delete_at(index)
+          count_waiting(starting.last.job, -1)
           occupy(starting.last.job)
         end
         start(starting)
@@ -141,6 +144,16 @@ module Fairlead
         return give_back(entry.job) if pull.revoked.key?(entry.job.token) || (entry.prefetched && pull.session != @state.session)
 
         @waiting << entry
+        count_waiting(entry.job, 1)
+      end
+
+      def count_waiting(job, change)
+        count(@levels, job.priority, change)
+        count(@tenants, job.key, change)
+      end
+
+      def count(counts, name, change)
+        counts.delete(name) if (counts[name] += change).zero?
       end
 
       def wake_at(time)
@@ -152,15 +165,25 @@ module Fairlead
 
       # Within the queue of the oldest job that may start, the next is of the highest level, and then of the tenant that runs fewest here.
       def next_index
-        stopping = @state.stopping?
-        kept = @keeps_one && @busy == @concurrency - 1
+        level = @levels.keys.min
+        fewest = fewest_running
         best = nil
         @waiting.each_with_index do |one, index|
-          next if one.prefetched && (stopping || (kept && @running.key?(one.job.key)))
+          next unless (best.nil? || precedes?(one.job, @waiting[best].job)) && may_start?(one)
 
-          best = index if best.nil? || precedes?(one.job, @waiting[best].job)
+          best = index
+          break if one.job.priority == level && @running[one.job.key] == fewest # no later job can precede it
         end
         best
+      end
+
+      # The fewest handlers that the tenant of a waiting job has.
+      def fewest_running = @tenants.size > @running.size ? 0 : @tenants.keys.map { |key| @running[key] }.min
+
+      def may_start?(entry)
+        return true unless entry.prefetched
+
+        !@state.stopping? && !(@keeps_one && @busy == @concurrency - 1 && @running.key?(entry.job.key))
       end
 
       def precedes?(job, older)
@@ -182,7 +205,10 @@ module Fairlead
       # Gives back the waiting jobs that the block selects, and returns whether there were any.
       def give_back_if(&)
         leaving, @waiting = @waiting.partition(&)
-        leaving.each { |one| give_back(one.job) }
+        leaving.each do |one|
+          count_waiting(one.job, -1)
+          give_back(one.job)
+        end
         !leaving.empty?
       end
     end
