@@ -79,7 +79,9 @@ func (t *Table) CheckStream(s Stream) {
 // queue writes nothing.
 func (t *Table) WantsFloor(at time.Time) bool {
 	passed := func(name string) bool { return t.state.Delayed[name].At <= journal.InstantOf(at) }
-	return slices.ContainsFunc(t.gone.due, passed) || slices.ContainsFunc(t.gone.early, passed)
+	hasDropped := len(t.gone.due) > 0 && len(t.gone.due) >= t.owner.MaxGone() // only the floor can guard those jobs
+	return hasDropped && journal.InstantOf(at) > t.state.Delayed[journal.FloorEntry].At ||
+		slices.ContainsFunc(t.gone.due, passed) || slices.ContainsFunc(t.gone.early, passed)
 }
 
 // RaiseFloor records that the stream has no job that was stored and due by the given time.

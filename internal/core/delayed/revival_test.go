@@ -87,3 +87,17 @@ func TestOnlyTheLatestRemovedJobsAreRemembered(t *testing.T) {
 	r.failover(t)
 	expect.Equal(t, "the verdicts", [...]Revival{r.Revival(ran), r.Revival(first), r.Revival(last)}, [...]Revival{Suspected, NotRevived, HasEnded})
 }
+
+func TestTheFloorRisesAlthoughAFullListHasDroppedTheJobsBelowIt(t *testing.T) {
+	r := newFixture()
+	r.maxGone = 5
+	first := r.ran()
+	for range 20 {
+		r.ran()
+		r.raiseFloorAfter(FloorMargin / 10)
+	}
+	r.failover(t)
+	expect.Equal(t, "the verdict", r.Revival(first), Suspected)
+	r.raiseFloorAfter(time.Hour)
+	expect.Equal(t, "an idle queue wants a higher floor", r.WantsFloor(r.now.Add(time.Hour)), false)
+}
