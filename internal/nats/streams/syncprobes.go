@@ -78,7 +78,8 @@ func (s *Streams) measureInBucket(ctx context.Context) (Syncs, error) {
 	}
 	// Each write is a delete marker. So no reader sees a record, and NATS adds no marker of its own when the write expires.
 	marker := nats.Header{"KV-Operation": {"PURGE"}, headers.TTL: {syncRecordTTL.String()}}
-	return syncProbe{prefix: "$KV." + s.names.Bucket() + ".sync.", header: marker, write: s.writeBurst, storedTimes: s.timesInBucket}.measure(ctx)
+	prefix := "$KV." + s.names.Bucket() + ".sync."
+	return syncProbe{prefix: prefix, header: marker, watchers: info.State.Consumers, write: s.writeBurst, storedTimes: s.timesInBucket}.measure(ctx)
 }
 
 // timesInBucket reads timestamps through a watch, because most agents may not read the bucket's messages directly.

@@ -30,6 +30,8 @@ const (
 	// A gap below unsyncedGap is too short for any disk. A burst whose gaps all reach syncedGap may have had syncs.
 	unsyncedGap = 10 * time.Microsecond
 	syncedGap   = 60 * time.Microsecond
+	// With more consumers than maxWatchers, overwrites are slow even without a sync, because each consumer hears of the removal.
+	maxWatchers = 50
 	// maxBursts limits the bursts of a measurement whose gaps lie between those two, as they can on a busy machine.
 	maxBursts = 8
 	// firstUnreadServer is the oldest nats-server whose source has not been checked for the order of stamps and syncs.
@@ -89,9 +91,10 @@ func (s *Streams) MeasureSyncs(ctx context.Context, mayCreate func() bool) (Sync
 
 // syncProbe is a place in which syncs can be measured: a stream that keeps one message for each subject.
 type syncProbe struct {
-	prefix string // of the subjects
-	header nats.Header
-	write  func(context.Context, []string, nats.Header) ([]probeWrite, error) // see writeBurst
+	prefix   string // of the subjects
+	header   nats.Header
+	watchers int                                                                // the stream's consumers
+	write    func(context.Context, []string, nats.Header) ([]probeWrite, error) // see writeBurst
 	// storedTimes returns the server's timestamps of the given writes, in the same order.
 	storedTimes func(context.Context, []probeWrite) ([]time.Time, error)
 }
@@ -135,6 +138,9 @@ func (p syncProbe) measure(ctx context.Context) (Syncs, error) {
 			return SyncsUnknown, err
 		}
 		return SyncsLater, nil
+	}
+	if p.watchers > maxWatchers {
+		return SyncsUnknown, nil
 	}
 	firstWrites, final := judgeTimes(firstTimes)
 	if !final {

@@ -93,6 +93,15 @@ func TestOnlySlowOverwritesAfterFastFirstWritesProveSyncs(t *testing.T) {
 	}
 }
 
+func TestManyWatchersVoidTheProofButNotTheRefusal(t *testing.T) {
+	for overwrite, want := range map[time.Duration]Syncs{200: SyncsUnknown, 5: SyncsLater} {
+		server := modelServer{firstWrites: []time.Duration{3}, overwrite: overwrite}
+		if got, err := (syncProbe{watchers: 200, write: server.write, storedTimes: server.storedTimes}).measure(t.Context()); got != want || err != nil {
+			t.Errorf("overwrites of %d µs: %v, %v; want %v", overwrite, got, err, want)
+		}
+	}
+}
+
 func TestANewerMinorVersionIsNotMeasured(t *testing.T) {
 	for version, want := range map[string]bool{"2.14.10": true, "2.15.99": true, "2.16.0-RC.1": false, "3.0.0": false, "unknown": false} {
 		c := jetstream.StreamConfig{MaxMsgsPerSubject: 1, Metadata: map[string]string{serverVersionKey: version}}
