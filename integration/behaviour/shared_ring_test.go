@@ -96,7 +96,8 @@ func TestARetryTakesRoomOnlyFromAnotherTenantsFlood(t *testing.T) {
 		}
 		a.AwaitDead("jobs", 3)
 		a.Batch("jobs", harness.BatchJobs(12, "a", harness.BatchJob{Key: "a"})...)
-		harness.WantText(t, a.MustRun("dead", "retry", "jobs", "--key", "b"), `"retried":2`)
+		totals, _, _ := harness.Command(t, a, "dead", "retry", "jobs", "--all") // the flooding tenant's letter comes first
+		harness.WantText(t, totals, `"retried":2`)
 		before := listWaiting(a)
 		harness.Equal(t, "the retried jobs", strings.Count(before, "b-failed"), 2)
 		_, _, code := harness.Command(t, a, "dead", "retry", "jobs", "--key", "a")

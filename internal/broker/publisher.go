@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"errors"
 	"strings"
 	"time"
 
@@ -111,7 +112,11 @@ func (c *Client) enterAndWait(ctx context.Context, q config.Queue, m *nats.Msg) 
 func (c *Client) enterDeadLetter(ctx context.Context, q config.Queue, m *nats.Msg) (wire.PubAck, error) {
 	rules := retryRulesOf(&q)
 	rules.Evict, rules.Reclaims = false, storage.HoldsWholeRing(&q)
-	return wire.Await(ctx, func(done func(wire.PubAck, error)) { c.enterWith(&q, rules, m, done) })
+	ack, err := wire.Await(ctx, func(done func(wire.PubAck, error)) { c.enterWith(&q, rules, m, done) })
+	if full, ok := errors.AsType[*wire.FullError](err); ok && rules.Reclaims && full.Reason == wire.FullMessages {
+		err = &wire.FullError{Reason: wire.FullShare} // a smaller tenant's job may still get in
+	}
+	return ack, err
 }
 
 // tokenOf returns the encoded tenant key of m, which is the last token of its subject.
