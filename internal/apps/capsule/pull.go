@@ -11,6 +11,7 @@ import (
 // pull is the state of one open call of Pull.
 type pull struct {
 	max            int
+	slots          int               // see Request.Slots
 	worker         *inflight.Worker  // nil without a session
 	session        context.Context   // nil without a session
 	declaration    *declaration      // nil unless its session has declared its slots
@@ -42,7 +43,7 @@ type pull struct {
 //     set.
 func (c *Capsule) Pull(ctx context.Context, r Request) ([]*broker.Message, error) {
 	answer := make(chan []*broker.Message, 1)
-	p := &pull{max: max(r.Max, 1), worker: r.Worker, session: r.Session, noWait: r.Wait <= 0, settled: r.After == nil, acksQueued: r.Acks != nil, answer: answer}
+	p := &pull{max: max(r.Max, 1), slots: r.Slots, worker: r.Worker, session: r.Session, noWait: r.Wait <= 0, settled: r.After == nil, acksQueued: r.Acks != nil, answer: answer}
 	stopped := false
 	c.update(func(now time.Time) {
 		if stopped = c.stopped; stopped {

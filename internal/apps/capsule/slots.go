@@ -208,6 +208,9 @@ func (c *Capsule) updateLastLimited(now time.Time) {
 	}
 	wanted := 0
 	for _, p := range c.pulls {
+		if p.declaration != nil && p.slots > p.declaration.slots { // its worker has stopped prefetching since
+			continue
+		}
 		wanted += p.max
 		if wanted > c.concurrency || p.settled && min(now.Sub(p.arrived), now.Sub(c.fullSince)) >= limitedAfter {
 			c.lastLimited = now

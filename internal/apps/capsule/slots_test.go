@@ -92,6 +92,25 @@ func TestAFloodedAppGivesUpTheLease(t *testing.T) {
 	})
 }
 
+func TestAPullForWithdrawnSlotsShowsNoLimit(t *testing.T) {
+	runWithRig(t, 1, []string{"a"}, func(r *rig) {
+		r.SetCapacity(1, true)
+		r.publish("a", 1, 2)
+		s := r.slotSession(8)
+		s.pull(2)
+		go func() {
+			_, _ = r.Pull(s.ctx, Request{Max: 6, Wait: 100 * time.Millisecond, Worker: &s.worker, Session: s.ctx, Slots: 8})
+		}()
+		time.Sleep(time.Millisecond)
+		s.slots = 2
+		s.pull(1)
+		time.Sleep(time.Second)
+		if r.Limited() {
+			t.Error("limited, although the worker has only withdrawn its slots for waiting jobs")
+		}
+	})
+}
+
 func TestLimitedOnlyWhileHandlersAreIdle(t *testing.T) {
 	runWithRig(t, 2, []string{"a"}, func(r *rig) {
 		r.publish("a", 1, 2, 3)
