@@ -97,6 +97,10 @@ func drawIntent(t *rapid.T) intent {
 func drawSettle(t *rapid.T, _ *messageStyle) action {
 	agentOffset, age, in := oneOf(t, 0, 0, 1), drawAge(t), drawIntent(t)
 	return func(s *session) {
+		in := in
+		if in.result == api.Nack && !in.delayed && in.delay == 0 && !s.queue.forRelease { // as a worker returns a prefetched job
+			in = intent{result: api.Unstarted}
+		}
 		if d := s.claimDelivery(age, in); d != nil {
 			s.settle((d.pull.agent+agentOffset)%Agents, d, in)
 		}

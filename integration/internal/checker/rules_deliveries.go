@@ -37,7 +37,7 @@ func (s *settlement) snoozed(j *job) selector {
 // backoff returns the period in which a confirmed nack or snooze certainly prevents the job from starting.
 func (o *oracle) backoff(j *job, s *settlement) span {
 	delay := o.queue.backoff
-	if s.delayed {
+	if s.delayed || s.result == api.Unstarted {
 		delay = s.delay
 	}
 	until := s.began + delay - rounding
@@ -64,6 +64,9 @@ func (o *oracle) forbidStarts(promise string, c *call, target selector, s span) 
 	}
 }
 
+// returnsAttempt reports whether the job gets its attempt back.
+func (in intent) returnsAttempt() bool { return in.result == api.Snooze || in.result == api.Unstarted }
+
 // checkRedeliveries checks the attempt number of each delivery of the job, and checks each redelivery against the
 // previous delivery.
 func (o *oracle) checkRedeliveries(j *job) {
@@ -75,11 +78,11 @@ func (o *oracle) checkRedeliveries(j *job) {
 		least, most, since := 1, 1, j.origin.from
 		if last != nil {
 			least, most, since = last.Attempt+1, last.Attempt+1, last.pull.taken.from
-			if slices.ContainsFunc(last.settlements, func(s *settlement) bool { return s.result == api.Snooze && s.mayHaveApplied() }) {
+			if slices.ContainsFunc(last.settlements, func(s *settlement) bool { return s.returnsAttempt() && s.mayHaveApplied() }) {
 				least--
 			}
 			if slices.ContainsFunc(last.settlements, func(s *settlement) bool {
-				return s.result == api.Snooze && s.answer == api.StatusOK && s.to < o.earliestExpiry(last)
+				return s.returnsAttempt() && s.answer == api.StatusOK && s.to < o.earliestExpiry(last)
 			}) {
 				most--
 			}

@@ -44,7 +44,7 @@ func (o *oracle) checkShownAttempts(j *job) {
 	for _, s := range j.observations {
 		least, most := 0, 0
 		for _, d := range j.deliveries {
-			snoozed := slices.ContainsFunc(d.settlements, func(st *settlement) bool { return st.result == api.Snooze })
+			snoozed := slices.ContainsFunc(d.settlements, func(st *settlement) bool { return st.returnsAttempt() })
 			if d.pull.to < s.from && !snoozed {
 				least = max(least, d.Attempt)
 			}
