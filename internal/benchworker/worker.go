@@ -35,6 +35,7 @@ func Run(ctx context.Context, args []string, in io.Reader, out io.Writer) error 
 	socket := flags.String("socket", "", "the agent's socket")
 	handlers := flags.Int("handlers", 1, "how many jobs run at once")
 	output := flags.Bool("output", false, "give each job a small output")
+	prefetch := flags.Int("prefetch", 0, "how many further jobs it may hold for each handler")
 	if err := flags.Parse(args); err != nil {
 		return err
 	}
@@ -55,7 +56,7 @@ func Run(ctx context.Context, args []string, in io.Reader, out io.Writer) error 
 	go r.keepFlushing(ctx)
 	app := client.New(*socket)
 	defer app.Close()
-	err := app.Work(ctx, "default", *handlers, func(_ context.Context, m *client.Message) error { return handle(m, *output, r) })
+	err := app.Work(ctx, "default", *handlers, func(_ context.Context, m *client.Message) error { return handle(m, *output, r) }, client.Prefetch(*prefetch))
 	return errors.Join(err, r.flush())
 }
 

@@ -29,6 +29,7 @@ from .trial import CASES, Queue, make_jobs, measure
 ROOT = Path(__file__).resolve().parents[3]
 MIN_JOBS = 2 * max(case.divisor for case in CASES.values())  # a rate needs two jobs
 PREFETCHING = "RabbitMQ, 4x prefetch"
+WITH_PREFETCH = "Fairlead, prefetch 3"  #: as many jobs in flight as that
 
 
 class Row(NamedTuple):
@@ -43,7 +44,9 @@ class Row(NamedTuple):
         if system == "River":
             return self.language == "go" and self.servers == 1
         case = CASES[self.case]
-        return system != PREFETCHING or (case.backlog and not case.callers)
+        if system == WITH_PREFETCH and self.language == "celery":
+            return False
+        return system not in (PREFETCHING, WITH_PREFETCH) or (case.backlog and not case.callers)
 
 
 # Only Celery can send Celery's tasks, and its sender reports no times. The callers are written in Go.
@@ -78,7 +81,7 @@ def build_systems(given: argparse.Namespace, folder: Path) -> dict[str, System]:
     subprocess.run(["go", "build", "-trimpath", "-o", f"{folder}/", *packages], cwd=ROOT, check=True)
     current = Build(ROOT, check_program(given.agent, "--agent") if given.agent else folder / "fairlead", folder / "goworker")
     new = Fairlead(current.agent, current.agent, current, given.sync)
-    systems: dict[str, System] = {"Fairlead": new.start}
+    systems: dict[str, System] = {"Fairlead": new.start, WITH_PREFETCH: new._replace(client=current._replace(prefetch=3)).start}
     if given.release:
         home = Path(read_output(ROOT / "integration/peers/build-release", given.release))
         old = Build(home, home / "bin/fairlead", home / "bin/goworker")

@@ -31,16 +31,18 @@ class Build(NamedTuple):
     source: Path  #: its checkout, which has the clients
     agent: Path
     go_worker: Path
+    prefetch: int = 0  #: the option of its workers
 
     def worker(self, language: str, agent_socket: Path, handlers: str) -> Command:
         clients = self.source / "clients"
         if language == "go":
-            return Command([self.go_worker, "-socket", agent_socket, "-handlers", handlers])
+            return Command([self.go_worker, "-socket", agent_socket, "-handlers", handlers, "-prefetch", str(self.prefetch)])
+        arguments = [str(agent_socket), handlers, *([str(self.prefetch)] if self.prefetch else [])]
         if language == "node":
-            return Command(["node", WORKERS / "node_worker.js", clients / "node", agent_socket, handlers])
+            return Command(["node", WORKERS / "node_worker.js", clients / "node", *arguments])
         if language == "ruby":
-            return Command(["ruby", "-I", clients / "ruby/lib", WORKERS / "ruby_worker.rb", agent_socket, handlers])
-        return Command([sys.executable, WORKERS / f"{language}_worker.py", agent_socket, handlers], {"PYTHONPATH": str(clients / "python")})
+            return Command(["ruby", "-I", clients / "ruby/lib", WORKERS / "ruby_worker.rb", *arguments])
+        return Command([sys.executable, WORKERS / f"{language}_worker.py", *arguments], {"PYTHONPATH": str(clients / "python")})
 
 
 def start_servers(stack: ExitStack, folder: Path, binary: Path, count: int, disk: Disk) -> tuple[str, list[Process]]:

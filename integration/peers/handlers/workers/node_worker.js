@@ -1,10 +1,10 @@
 'use strict';
-// A worker with the Node client in a given folder: node node_worker.js CLIENT SOCKET HANDLERS
+// A worker with the Node client in a given folder: node node_worker.js CLIENT SOCKET HANDLERS [PREFETCH]
 const { once } = require('node:events');
 const { writeSync } = require('node:fs');
 const { setTimeout: sleep } = require('node:timers/promises');
 
-const [folder, socket, handlers] = process.argv.slice(2);
+const [folder, socket, handlers, prefetch] = process.argv.slice(2);
 /** @type {typeof import('../../../../clients/node')} */
 const client = require(folder);
 
@@ -24,7 +24,7 @@ async function main() {
   process.stdin.on('end', () => stop.abort());
   writeSync(1, 'ready\n');
   await once(process.stdin, 'data');
-  await client.work('default', handle, { concurrency: Number(handlers), signal: stop.signal, socket });
+  await client.work('default', handle, { concurrency: Number(handlers), signal: stop.signal, socket, ...(prefetch ? { prefetch: Number(prefetch) } : {}) });
 }
 
 main();

@@ -1,4 +1,4 @@
-"""A worker with the Python client's threads: python_worker.py SOCKET HANDLERS"""
+"""A worker with the Python client's threads: python_worker.py SOCKET HANDLERS [PREFETCH]"""
 
 from __future__ import annotations
 
@@ -6,6 +6,7 @@ import os
 import sys
 import threading
 import time
+from typing import Any
 
 import fairlead_client
 
@@ -25,7 +26,8 @@ def stop_at_end_of_input(stop: threading.Event) -> None:
 
 
 def main() -> None:
-    worker = fairlead_client.Worker("default", handle, socket=sys.argv[1], concurrency=int(sys.argv[2]))
+    options: dict[str, Any] = {"prefetch": int(sys.argv[3])} if len(sys.argv) > 3 else {}
+    worker = fairlead_client.Worker("default", handle, socket=sys.argv[1], concurrency=int(sys.argv[2]), **options)
     print("ready", flush=True)
     os.read(0, 1)
     stop = threading.Event()
