@@ -440,5 +440,6 @@ if __name__ == "__main__":
             handler = {kind: partial(report_kind_async if command == "work-async" else report_kind, kind) for kind in kinds.split(",")}
         middleware = [partial(around, "outer"), partial(around, "inner")]
         options = {"concurrency": int(rest[0]), "processes": command == "work-pool", "abandon_after": 1, "middleware": middleware}
+        options["prefetch"] = int(os.environ.get("FAIRLEAD_TEST_PREFETCH") or 0)
         run(*(Worker(capsule, handler, **options) for capsule in name.split("+")))
         say(event="stopped", handled=next(handled))

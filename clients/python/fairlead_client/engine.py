@@ -2,12 +2,14 @@
 
 Four kinds of threads, each with a connection of its own, so that none waits behind another:
 
-* *pull* takes messages, never more than there are free handlers. During a backlog there are several; see puller.py;
+* *pull* takes messages, never more than there are free handlers, unless it may prefetch. During a backlog there are several; see puller.py;
 * *settle*, one for each queue, tells the agent what became of them, all that ended meanwhile in one call;
 * *extend* prolongs the leases of what runs, at a third of the lease, and all at once when the agent is back;
 * *session* holds the connection by whose end the agent notices that this process is gone, and hears what is revoked.
 
 A fifth, *watch*, enforces time limits, and a sixth reports a stop or a blocked process. A message is *held* from its pull until the agent has answered its settlement.
+
+With the option ``prefetch``, messages may wait for a handler, and a further thread gives back those that wait too long; see prefetch.py.
 """
 
 from __future__ import annotations
@@ -18,6 +20,7 @@ import queue
 import socket
 import threading
 import time
+from contextvars import Context
 from typing import Any, Callable, Dict, List, Optional, Protocol, Set, Union
 
 from .connection import Connection
@@ -25,6 +28,7 @@ from .errors import FairleadError, spelled
 from .held import Delivery, Handlers, Held, Settings
 from .messages import moment
 from .pause import Pause
+from .prefetch import Buffer
 from .puller import Demand, Puller, Result
 from .reporter import Reporter
 from .settling import LINGER, LIST, Settlement, Settler
@@ -66,6 +70,7 @@ class Engine:
         self._events = Connection(self._path)
         self._reporter = Reporter(self._path)
         self._look = threading.Event()  # extend: something is due earlier than it thinks
+        self._hurry = threading.Event()  # a waiting job must go back earlier than the thread for that thinks
         self._error: Optional[FairleadError] = None
 
         self._changed = threading.Condition()  # guards what follows
@@ -76,6 +81,8 @@ class Engine:
         self._earlier: Set[str] = set()  # the tokens of running handlers that an earlier session has started
         self._settlers: Dict[str, queue.SimpleQueue[Optional[Result]]] = {}
         self._next_look = float("inf")
+        self._buffer = Buffer(settings.concurrency, settings.prefetch) if settings.prefetch else None
+        self._next_give_back = math.inf
         self._over = False
         self._watchdog = Watchdog(settings.concurrency, settings.abandon_after, settings.cancel_grace)
         self._puller = Puller(settings, self, self._changed, stop)
@@ -86,9 +93,14 @@ class Engine:
         self._spawn(self._extend)
         self._spawn(self._watch)
         self._spawn(self._reporter.run)
+        if self._buffer:
+            self._spawn(self._watch_waiting, self._buffer)
         pull = self._spawn(self._pull)
         self._stop.wait()
         self._reporter.send(self._session, "stop")
+        if self._buffer:
+            with self._changed:
+                self._start_waiting(self._buffer)
         # Half of each connection stays open: either its pull ends without messages, or they are on their way already.
         self._end(pull, self._puller, socket.SHUT_WR)
         with self._changed:
@@ -111,6 +123,7 @@ class Engine:
         for settler in settlers:
             settler.put(None)
         self._look.set()
+        self._hurry.set()
         self._reporter.close()
         self._events.shut(socket.SHUT_RDWR)
 
@@ -136,7 +149,11 @@ class Engine:
 
     def demand(self) -> Demand:
         free = self._concurrency - self._reserved - len(self._held)
-        return Demand("" if self._stalled else self._session, free, self._reserved + len(self._earlier), self._running)
+        extra = 0
+        if self._buffer:
+            allowance = self._buffer.allowance(time.monotonic())
+            free, extra = free + allowance, max(allowance, len(self._buffer.waiting))
+        return Demand("" if self._stalled else self._session, free, self._reserved + len(self._earlier), self._running, extra)
 
     def end_if_final(self, refused: FairleadError) -> bool:
         """End the work if no waiting mends this, and report whether it is so."""
@@ -146,35 +163,119 @@ class Engine:
         self._stop.set()
         return True
 
-    def take(self, jobs: List[Delivery], session: str, revoked: Dict[str, str]) -> None:
+    def take(self, jobs: List[Delivery], session: str, revoked: Dict[str, str], *, prefetched: bool) -> None:
         now = time.monotonic()
         left = moment(jobs[0][0]["deadline"]).timestamp() - time.time()  # they all have the same lease
         lease = self._lease or max(left, 1.0)
         with self._changed:
-            self._running += len(jobs)
             for delivery, _ in jobs:
                 self._held[delivery["token"]] = Held(delivery, lease, left, now, may_cut_off=self._settings.cuts_off)
                 if delivery["queue"] not in self._settlers:
                     self._settlers[delivery["queue"]] = queue.SimpleQueue()
                     self._spawn(self._settle, self._settlers[delivery["queue"]])
-            if session != self._session:
-                self._earlier.update(delivery["token"] for delivery, _ in jobs)
             if now + left / 3 < self._next_look:
                 self._look.set()
+            if buffer := self._buffer:
+                if prefetched or session == buffer.invited_in:  # only such a session takes a job back
+                    return self._hold(buffer, jobs, session, revoked, now, prefetched=prefetched)
+                for delivery, _ in jobs:
+                    buffer.note_arrival(self._held[delivery["token"]], now)
+                    buffer.note_start(self._held[delivery["token"]])
+            self._running += len(jobs)
+            if session != self._session:
+                self._earlier.update(delivery["token"] for delivery, _ in jobs)
             self._crew.begin(jobs, time.time())  # under the lock, so that no revocation overtakes it
             for delivery, _ in jobs:
                 if delivery["token"] in revoked:
                     self._revoke(delivery["token"], revoked[delivery["token"]])
 
+    # ---- prefetch: the caller holds the lock, except in _watch_waiting ----
+
+    def note_invitation(self, session: str, invitation: bytes) -> None:
+        if self._buffer and session == self._session:
+            self._buffer.note_response(session, invitation)
+            self._start_waiting(self._buffer)  # the last handler may no longer be kept
+
+    def _hold(self, buffer: Buffer, jobs: List[Delivery], session: str, revoked: Dict[str, str], now: float, *, prefetched: bool) -> None:
+        """Let new jobs wait for a handler, and start those that need not."""
+        self._give_back(buffer.remove_overdue(now))
+        for delivery, data in jobs:
+            held = self._held[delivery["token"]]
+            held.running, held.unstarted_in = False, session
+            buffer.note_arrival(held, now)
+            if held.token in revoked or prefetched and session != self._session:
+                self._give_back([held])
+            else:
+                buffer.add(held, data, now, prefetched=prefetched)
+        self._start_waiting(buffer, arrived=True)
+        if session != self._session:
+            self._give_back(buffer.remove_all())
+        if buffer.due_at < self._next_give_back:
+            self._hurry.set()
+
+    def _start_waiting(self, buffer: Buffer, *, arrived: bool = False) -> None:
+        """Start jobs on the free handlers, and give back those that may wait no longer. One that has just ``arrived`` is never overdue."""
+        if not buffer.waiting:
+            return
+        now, stopping = time.monotonic(), self._stop.is_set()
+        if not arrived:
+            self._give_back(buffer.remove_overdue(now))
+        if started := buffer.start(self._concurrency - self._reserved - self._running, stopping=stopping):
+            self._running += len(started)
+            for job in started:
+                if job.held.unstarted_in != self._session:
+                    self._earlier.add(job.held.token)
+                job.held.running, job.held.unstarted_in = True, ""
+            received = time.time() - (now - min(job.arrived_at for job in started))
+            # Without a helper, the caller may be a task that has just ended, whose context must not reach the next one's callbacks.
+            Context().run(self._crew.begin, [(job.held.delivery, job.data) for job in started], received)
+        if stopping:
+            self._give_back(buffer.remove_all())
+
+    def _give_back(self, jobs: List[Held]) -> None:
+        """Return jobs that no handler has started to their places in the queue."""
+        if jobs:
+            self.settle(self._forget_stale([(held, {"token": held.token, "result": "unstarted"}) for held in jobs]))
+
+    def _forget_stale(self, results: List[Result]) -> List[Result]:
+        """Drop the jobs that were given back in a session that has ended, and return the other results.
+
+        The end of a session returns its jobs, and the next agent may not know the result ``unstarted``.
+        """
+        current = []
+        for held, settlement in results:
+            if held.unstarted_in and held.unstarted_in != self._session:
+                del self._held[held.token]
+                self._changed.notify_all()
+            else:
+                current.append((held, settlement))
+        return current
+
+    def _watch_waiting(self, buffer: Buffer) -> None:
+        while True:
+            with self._changed:
+                if self._over:
+                    return
+                self._hurry.clear()
+                now = time.monotonic()
+                self._give_back(buffer.remove_overdue(now))
+                due_at = self._next_give_back = buffer.due_at
+            self._hurry.wait(min(due_at - now, threading.TIMEOUT_MAX))
+
     # ---- what the handlers' side reports ----
 
-    def ended(self, settlement: Settlement) -> None:
+    def ended(self, settlement: Settlement, more: bool = False) -> None:
+        """With ``more``, another call follows at once, so that the waiting jobs for all those handlers start in one message."""
         with self._changed:
             held = self._held[settlement["token"]]
             held.running = False
             self._running -= 1
             self._earlier.discard(held.token)
             self._watchdog.abandoned.pop(held.token, None)
+            if self._buffer:
+                self._buffer.note_end(held, time.monotonic())
+                if not more:
+                    self._start_waiting(self._buffer)
             if self._stop.is_set():
                 self._changed.notify_all()
             if held.cut_off:
@@ -220,6 +321,9 @@ class Engine:
         again = []
         with self._changed:
             for (held, settlement), status in zip(results, statuses):
+                if held.unstarted_in and status != "unavailable":  # nothing has run, and an older agent may have refused that result
+                    del self._held[held.token]
+                    continue
                 if status in ("unavailable", "invalid"):  # a settler deals with an entry that a pull has found invalid
                     again.append((held, settlement))
                     continue
@@ -239,6 +343,11 @@ class Engine:
                 if not left and self._running:
                     time.sleep(LINGER)
                 left.append(one)
+            if self._buffer:
+                with self._changed:
+                    left = self._forget_stale(left)
+                if not left:
+                    continue
             left = self.confirm(left, settler.ask([settlement for _, settlement in left]))
             with self._changed:
                 self._changed.notify_all()
@@ -254,7 +363,8 @@ class Engine:
         while not self._over:
             now = time.monotonic()
             with self._changed:
-                running = [held for held in self._held.values() if not held.revoked]
+                # The next agent would adopt a job that was given back in an earlier session.
+                running = [held for held in self._held.values() if not held.revoked and held.unstarted_in in ("", self._session)]
                 self._next_look = min((held.extend_at for held in running), default=float("inf"))
                 self._look.clear()
             if self._stalled or self._next_look > now:
@@ -266,7 +376,7 @@ class Engine:
                 if status == "unavailable":
                     held.extend_at = now
                 elif status == "already_settled":
-                    if held.running:  # else the answer is about its own settlement
+                    if held.running or held.unstarted_in:  # else the answer is about its own settlement
                         self._revoke(held.token, "expired")
                 elif status != "ok":
                     self._revoke(held.token, status)
@@ -293,6 +403,10 @@ class Engine:
             held = self._held.get(token)
             if held is None:
                 self._puller.revoke_early(token, reason)
+                return
+            if self._buffer and held.unstarted_in:
+                if job := self._buffer.waiting.get(token):
+                    self._give_back([self._buffer.remove(job)])
                 return
             # The answer to an extension says expired for a timeout too, and can overtake the session's event.
             if reason == "expired" and now > held.limit - LIMIT_SLACK:
@@ -373,12 +487,18 @@ class Engine:
                 if self.end_if_final(raised):
                     return
                 problem = str(raised)
-            self._session = ""
+            self._end_session()
             self._watchdog.away_since = min(self._watchdog.away_since, time.monotonic())
             if not away and not self._over:
                 log.warning("%s: %s; trying again", self._capsule, problem)
                 away = True
             pause.take()
+
+    def _end_session(self) -> None:
+        with self._changed:
+            self._session = ""
+            if self._buffer:
+                self._give_back(self._buffer.remove_all())
 
     def _open(self, session: str) -> None:
         """Begin a session. An agent that has just come back learns at once what still runs here."""

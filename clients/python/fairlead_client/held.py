@@ -34,14 +34,21 @@ class Settings(NamedTuple):
     cancel_grace: float = 0  #: how long the handlers' side waits before it interrupts a cancelled job
     reserved: int = 0  #: slots that another engine's jobs hold at the start; see Listener.reserve
     cuts_off: bool = True  #: a stop ends the worker, so it may cut off any job; otherwise see Listener.allow_cut_off
+    prefetch: int = 0  #: further jobs that may wait for each handler, if the agent invites that
 
     def session_headers(self) -> dict[str, str]:
         """Tell the agent which process the session belongs to."""
         return {"Fairlead-Process": self.process, "Fairlead-Host": quote(os.fsencode(socket.gethostname())), "Fairlead-Pid": str(self.pid)}
 
-    def pull_headers(self, taken: int = 0) -> dict[str, str]:
-        """Declare the slots that are not ``taken`` outside the session. A capsule follows them unless it has a concurrency of its own."""
-        return {"Accept": FRAMES, "Fairlead-Slots": str(min(self.concurrency - taken, MAX_SLOTS))}
+    def pull_headers(self, taken: int = 0, extra: int = 0) -> dict[str, str]:
+        """Declare the slots that are not ``taken`` outside the session, and ``extra`` ones for jobs that wait for a handler.
+
+        A capsule follows them unless it has a concurrency of its own.
+        """
+        headers = {"Accept": FRAMES, "Fairlead-Slots": str(min(self.concurrency - taken + extra, MAX_SLOTS))}
+        if self.prefetch:
+            headers["Fairlead-Handlers"] = str(min(self.concurrency - taken, MAX_SLOTS))
+        return headers
 
 
 class Handlers(Protocol):
@@ -85,7 +92,10 @@ class Listener(Protocol):
 class Held:
     """A job in hand, and its lease. Times are of the monotonic clock."""
 
-    __slots__ = ("cut_off", "delivery", "extend_at", "lease", "limit", "may_cut_off", "progress", "revoked", "revoked_at", "running", "token", "void")
+    __slots__ = (
+        "cut_off", "delivery", "extend_at", "lease", "limit", "may_cut_off", "progress", "revoked", "revoked_at", "running", "token",
+        "unstarted_in", "void",
+    )  # fmt: skip
 
     def __init__(self, delivery: dict[str, Any], lease: float, left: float, now: float, *, may_cut_off: bool) -> None:
         self.delivery = delivery
@@ -94,6 +104,7 @@ class Held:
         self.extend_at = now + left / 3
         self.limit = now + moment(delivery["timeout_at"]).timestamp() - time.time() if "timeout_at" in delivery else math.inf
         self.running = True
+        self.unstarted_in = ""  # the session that has delivered it, if it waits for a handler or was given back
         self.revoked = ""  # why
         self.revoked_at = math.inf
         self.void = False  # an ack must not count: the handler was told to stop, and the agent may not know that

@@ -101,7 +101,7 @@ def main(descriptor: int) -> None:
             stop.set()
         elif name == "ended":
             for settlement in arguments:
-                engine.ended(settlement)
+                engine.ended(settlement, settlement is not arguments[-1])
         else:
             getattr(engine, name)(*arguments)
     os._exit(0)

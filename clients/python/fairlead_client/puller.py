@@ -18,6 +18,7 @@ from .errors import FairleadError, spelled
 from .held import Delivery, Held, Settings
 from .messages import frames
 from .pause import Pause
+from .prefetch import WINDOW
 from .settling import LINGER, LIST, Settlement, encode
 
 log = logging.getLogger("fairlead_client")
@@ -44,9 +45,10 @@ class Demand(NamedTuple):
     """What the engine could pull for."""
 
     session: str  #: "" while it must not pull
-    free: int  #: slots without a held job
+    free: int  #: slots without a held job, including the allowance of a worker that prefetches
     taken: int  #: slots that are in use outside the session
     running: int  #: handlers
+    extra: int = 0  #: slots to declare for jobs that wait for a handler
 
 
 class Holder(Protocol):
@@ -55,7 +57,10 @@ class Holder(Protocol):
     def demand(self) -> Demand:
         """Count the slots."""
 
-    def take(self, jobs: list[Delivery], session: str, revoked: dict[str, str]) -> None:
+    def note_invitation(self, session: str, invitation: bytes) -> None:
+        """Record a response's invitation to prefetch, which may be empty."""
+
+    def take(self, jobs: list[Delivery], session: str, revoked: dict[str, str], *, prefetched: bool) -> None:
         """Hold and start the jobs of one response. ``revoked`` has the reasons, by token, of revocations that may have overtaken it."""
 
     def confirm(self, results: list[Result], statuses: list[str]) -> list[Result]:
@@ -82,7 +87,7 @@ class Pull:
 
 
 class Puller:
-    """Takes jobs, never more than there are free handlers.
+    """Takes jobs, never more than the engine has free slots.
 
     Each open pull has a thread and a connection. Of the other threads, the one that has the turn waits until the next pull is due.
     """
@@ -214,7 +219,7 @@ class Puller:
         """Return the jobs of the first preferred capsule that has some. If none has, wait for jobs of the worker's own."""
         settings = self._settings
         lease = f"&lease={spelled(settings.lease)}" if settings.lease is not None else ""
-        headers = settings.pull_headers(pull.demand.taken)
+        headers = settings.pull_headers(pull.demand.taken, pull.demand.extra)
         if not settings.preferred:  # the agent orders the pulls of one capsule only
             headers["Fairlead-Pull-Number"] = str(pull.number)
         results = encode([settlement for _, settlement in pull.results]) if pull.results else b""
@@ -226,6 +231,8 @@ class Puller:
         for capsule in settings.preferred:
             if (body := ask(capsule, "0s")) or self._stop.is_set():
                 return body
+        if pull.demand.extra:  # only a new pull can withdraw those slots
+            return ask(settings.capsule, spelled(WINDOW))
         if pull.demand.taken or results:  # only a new pull can declare those slots again, and only the response confirms results
             return ask(settings.capsule, "1s")
         # A preferred capsule with a higher consumer_priority makes the worker's own stand by, so it must be asked again soon.
@@ -239,6 +246,8 @@ class Puller:
         with self._changed:
             self._note_limit(pull)
             self._invited = pull.demand.session if b"fairlead-overlap" in pull.connection.fields else ""
+            if self._settings.prefetch:
+                self._engine.note_invitation(pull.demand.session, pull.connection.fields.get(b"fairlead-prefetch", b""))
             self._engine.settle(self._engine.confirm(pull.results, [statuses.get(held.token, "ok") for held, _ in pull.results]))
             pull.results = []
             self._finish(pull, jobs)
@@ -267,7 +276,7 @@ class Puller:
             self._open.remove(pull)
         while self._open and self._open[0].jobs:
             first = self._open.pop(0)
-            self._engine.take(first.jobs, first.demand.session, first.revoked)
+            self._engine.take(first.jobs, first.demand.session, first.revoked, prefetched=first.demand.extra > 0)
             self._started_at, self._queue = time.monotonic(), first.jobs[-1][0]["queue"]
             first.jobs = []  # an idle thread keeps no payloads
         if self._pending or self._stop.is_set() or not self._invited or self._next_size(self._engine.demand()):

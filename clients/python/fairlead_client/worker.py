@@ -21,6 +21,7 @@ from .held import Settings
 from .messages import AsyncMessage, Message
 from .middleware import Middleware, around, around_async
 from .pool import Processes
+from .prefetch import check_prefetch
 
 ECHO = 0.5
 """Seconds in which another signal is the same request to stop: a terminal signals the whole group, and a launcher forwards it too."""
@@ -53,6 +54,10 @@ class Worker:
     past its job's time limit is abandoned. Leases are extended by a helper process; with ``helper=False``, by threads of this one.
 
     Each of ``middleware`` takes the message and returns a context manager, which is entered around the handler, the first outermost.
+
+    ``prefetch`` lets the worker hold up to so many further jobs for each handler, so that a free handler need not wait for the agent. It
+    does so only during a backlog of short jobs, and only if the agent invites it. A job's running time then includes its wait in the
+    worker, and a pause or a cancel can come too late for a waiting job.
     """
 
     def __init__(
@@ -67,9 +72,11 @@ class Worker:
         abandon_after: Duration = 5,
         helper: bool = True,
         middleware: Sequence[Middleware] = (),
+        prefetch: int = 0,
     ) -> None:
         if concurrency < 1:
             raise ValueError(f"concurrency {concurrency}: use 1 or more")
+        check_prefetch("prefetch", prefetch)
         if isinstance(handler, Sequence):
             handler = index_by_kind(handler)
         if isinstance(handler, Mapping):
@@ -84,6 +91,7 @@ class Worker:
         self.abandon_after = seconds(abandon_after)
         self.helper = helper
         self.middleware = list(middleware)
+        self.prefetch = prefetch
         if not self.abandon_after >= 0:
             raise ValueError(f"abandon_after {abandon_after!r}: use 0 seconds or more")
         if processes and self.is_async:
@@ -112,7 +120,8 @@ class Worker:
     def _driver(self, stop: threading.Event) -> Driver:
         path = configured(self.socket)
         settings = Settings(self.capsule, self.concurrency, self.lease, path, self.abandon_after, engine.HANG_UP, engine.FLUSH)
-        return Driver(settings._replace(cancel_grace=self._cancel_grace()), self._crew(), stop, helper=self.helper)
+        settings = settings._replace(cancel_grace=self._cancel_grace(), prefetch=self.prefetch)
+        return Driver(settings, self._crew(), stop, helper=self.helper)
 
 
 def _function_of(handler: Any) -> Callable[[Any], Any]:
@@ -132,6 +141,7 @@ def work(
     abandon_after: Duration = ...,
     helper: bool = ...,
     middleware: Sequence[Middleware] = ...,
+    prefetch: int = ...,
 ) -> Callable[[Handler], Worker]: ...
 
 
@@ -147,6 +157,7 @@ def work(
     abandon_after: Duration = ...,
     helper: bool = ...,
     middleware: Sequence[Middleware] = ...,
+    prefetch: int = ...,
 ) -> Worker: ...
 
 
@@ -161,6 +172,7 @@ def work(
     abandon_after: Duration = 5,
     helper: bool = True,
     middleware: Sequence[Middleware] = (),
+    prefetch: int = 0,
 ) -> Union[Worker, Callable[[Handler], Worker]]:
     """Make the decorated function a :class:`Worker`. In the script that is run, it starts to work here and now.
 
@@ -173,7 +185,7 @@ def work(
     def make(handler: Handlers, start: bool) -> Worker:
         worker = Worker(
             capsule, handler, concurrency=concurrency, lease=lease, socket=socket, processes=processes, abandon_after=abandon_after,
-            helper=helper, middleware=middleware,
+            helper=helper, middleware=middleware, prefetch=prefetch,
         )  # fmt: skip
         if start and not _terminated:
             run(worker)

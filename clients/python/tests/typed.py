@@ -36,4 +36,4 @@ def program() -> None:
         agent.work(Worker("orders", print), plain)
     run(plain, task)
     run(Worker("orders", {"order.ship": plain, "": print}))
-    work("orders", {"order.ship": task}, concurrency=50)
+    work("orders", {"order.ship": task}, concurrency=50, prefetch=3)

@@ -64,6 +64,7 @@ class TestSettings(Case):
             self.assertEqual((code, "Traceback" in said, cure in said), (1, False, True), said)
 
         refused("fairlead run --dev", "--wait", "0")
+        refused("--prefetch -1: use a whole number from 0", "--prefetch", "-1")
         self.agent(mail=None)
         refused("add shop-mail to the queues")
         refused("use one of default, shop.mail", "--queue", "other")

@@ -101,6 +101,26 @@ class TestOrder(Case):
         self.ran(32)
         self.assertEqual(len(list(jobs("default", state="waiting"))), 8)
 
+    def test_a_worker_asks_to_prefetch_only_with_the_flag(self):
+        self.agent(default="history: 1h, retry: {max_attempts: 2}")
+        for flags, answer in [([], None), (["--prefetch", "3"], "max_attempts")]:
+            worker = self.worker("--queue", "default", *flags)
+            self.finished(tasks.echo.enqueue())
+            listed = json.loads(shared(f"{self.folder}/admin.sock").call("GET", "/v1/workers"))["workers"]
+            self.assertEqual([one.get("prefetch") for one in listed if one["pid"] == worker.pid], [answer])
+            worker.terminate()
+            self.assertEqual(worker.wait(), 0)
+
+    def test_a_backlog_runs_once_with_prefetch(self):
+        self.agent()
+        for number in range(300):
+            tasks.echo.enqueue(number)
+        worker = self.worker("--queue", "default", "--concurrency", "4", "--prefetch", "3")
+        self.ran(300)
+        worker.terminate()
+        self.assertEqual((worker.wait(), sorted(self.notes())), (0, list(range(300))))
+        self.assertEqual([(one.state, one.attempt) for one in jobs("default")], [("done", 1)] * 300)
+
     def test_children_inherit_the_tenant_and_its_weight(self):
         self.agent()
         self.worker()

@@ -19,6 +19,7 @@ from django.tasks import DEFAULT_TASK_BACKEND_ALIAS, task_backends
 from ....connection import shared
 from ....django_outbox.fallback import is_temporary
 from ....errors import FairleadError, seconds
+from ....prefetch import check_prefetch
 from ....worker import Worker, run
 from ...backend import Backend
 from ...checks import check_queues
@@ -37,6 +38,10 @@ class Command(BaseCommand):
         )  # fmt: skip
         parser.add_argument("--capsule", metavar="NAME", help="Serve this capsule (a list of queues in the agent's configuration) instead.")
         parser.add_argument("-c", "--concurrency", type=int, default=1, metavar="N", help="How many tasks run at once. Default: 1.")
+        parser.add_argument(
+            "--prefetch", type=int, default=0, metavar="N",
+            help="Hold up to N further tasks for each one that can run, during a backlog of short tasks. Default: 0.",
+        )  # fmt: skip
         parser.add_argument("--processes", action="store_true", help="Run tasks in forked processes instead of threads.")
         parser.add_argument("--backend", default=DEFAULT_TASK_BACKEND_ALIAS, metavar="ALIAS", help="The entry of TASKS. Default: default.")
         parser.add_argument("--wait", type=seconds, default=30, metavar="TIME", help="How long to wait for the agent at the start. Default: 30s.")
@@ -50,9 +55,13 @@ class Command(BaseCommand):
             capsule = backend.config.queue_names.capsule(names) if named is None else named
             if options["concurrency"] < 1:
                 raise ValueError(f"--concurrency {options['concurrency']}: use 1 or more")
+            check_prefetch("--prefetch", options["prefetch"])
             agent, names = self._reach_agent(backend, names, named, options["wait"])
             runner = Runner(backend, agent)
-            worker = Worker(capsule, runner, concurrency=options["concurrency"], socket=backend.config.socket, processes=options["processes"])
+            worker = Worker(
+                capsule, runner, concurrency=options["concurrency"], socket=backend.config.socket, processes=options["processes"],
+                prefetch=options["prefetch"],
+            )  # fmt: skip
             _log_tasks(options["verbosity"])
             _close_databases()
             if options["verbosity"]:
