@@ -173,6 +173,12 @@ export interface WorkOptions {
   /** How many messages are handled at once, 1 to 10000. Default: 10. A `concurrency` in the agent's configuration can limit it. */
   concurrency?: number;
   /**
+   * How many further jobs the worker may hold for each handler, 0 to 100000, so that a free handler need not wait for the agent. It does so
+   * only during a backlog of short jobs, and only if the agent invites it. A job's running time then includes its wait in the worker, and a
+   * pause or a cancel can come too late for a waiting job. Default: 0.
+   */
+  prefetch?: number;
+  /**
    * Milliseconds without a sign of this worker after which others get its messages. Default: the capsule's lease. It is extended while a
    * handler runs. A worker that dies gives its messages back at once.
    */

@@ -160,6 +160,7 @@ async function handle(message, { signal }) {
 const [command, name, concurrency] = process.argv.slice(2);
 if (command === 'work') {
   const options = { concurrency: Number(concurrency), abandonAfter: 1000, middleware: [around('outer'), around('inner')] };
+  if (process.env.FAIRLEAD_TEST_PREFETCH) options.prefetch = Number(process.env.FAIRLEAD_TEST_PREFETCH);
   if (process.env.FAIRLEAD_TEST_HOOK) Object.assign(options, { onError, allFailures: true });
   const kinds = process.env.FAIRLEAD_TEST_KINDS?.split(',');
   const handlers = kinds ? Object.fromEntries(kinds.map((kind) => [kind, (message) => { message.output = kind; }])) : handle;

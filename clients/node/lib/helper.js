@@ -25,7 +25,7 @@ async function startThread() {
 /**
  * Starts the half of a worker that talks to the agent: in the helper thread if it is wanted and starts, else in this one.
  * @param {import('node:worker_threads').MessagePort} port
- * @param {{ capsule: string, concurrency: number, lease: string | undefined, socket: string, abandonAfter: number, helper: boolean, processName: string, ackMemory: SharedArrayBuffer }} settings
+ * @param {{ capsule: string, concurrency: number, prefetch: number, lease: string | undefined, socket: string, abandonAfter: number, helper: boolean, processName: string, ackMemory: SharedArrayBuffer, offerMemory: SharedArrayBuffer | undefined }} settings
  */
 async function connect(port, settings) {
   if (settings.helper) {

@@ -11,6 +11,9 @@ class Job {
   void = false; // an ack must not count: the handler was told to stop, and the agent may not know that
   cutOff = false; // its settlement is not sent: a later agent would count a failure, but excuses a job that a stop has cut off
   alone = false; // the agent refused a list with its settlement
+  givenBack = false; // no handler has started it, and none will
+  /** @type {string | undefined} the session that has delivered it, if it has been in the buffer */
+  session = undefined;
   progress = undefined; // as JSON
   progressed = false; // since it was last sent
 
@@ -26,6 +29,12 @@ class Job {
   end(settlement) {
     const { token, result, cost } = settlement;
     this.settlement = this.void && result !== 'nack' ? { token, result: 'nack', reason: `revoked: ${this.revoked}`, cost } : settlement;
+  }
+
+  giveBack() {
+    this.givenBack = true;
+    this.settlement = { token: this.token, result: 'unstarted' };
+    this.forget();
   }
 
   // revoke notes that the message is not this worker's any more, and reports whether its handler has to be told.

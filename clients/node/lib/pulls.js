@@ -1,6 +1,7 @@
 'use strict';
 
 const MAX_PULLS = 16; // that are open at once
+const MAX_SIZE = 10_000; // jobs that a pull may ask for; only a worker that prefetches can have room for more
 const OVERLAP_SHARES = 8; // a further pull must ask for more than one part in so many of what the open ones ask for
 
 /**
@@ -28,7 +29,7 @@ class Pulls {
   open(session, free) {
     if (this.count > 0 && (this.invited !== session || this.count === MAX_PULLS)) return undefined;
     const requested = this.#open.reduce((sum, pull) => sum + pull.size, 0);
-    const size = free - requested;
+    const size = Math.min(free - requested, MAX_SIZE);
     if (size <= requested / OVERLAP_SHARES) return undefined;
     const pull = { number: ++this.#number, size, revoked: new Map() };
     this.#open.push(pull);

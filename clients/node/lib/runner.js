@@ -37,6 +37,7 @@ const MAX_REPORTED = 100_000; // attempts that a worker remembers, so that it re
  * @property {import('./outages.js').Running} job
  * @property {number} received
  * @property {boolean} canSnooze
+ * @property {number | undefined} cell that of its offer, while the other half may still give it back
  */
 
 class Runner {
@@ -61,6 +62,7 @@ class Runner {
   #reported = new Set();
   #port;
   #acks;
+  #offers;
   #handler;
   #onError;
   #hasHook; // only the program's own onError needs the context of its middleware, which is costly to follow
@@ -71,14 +73,16 @@ class Runner {
   /**
    * @param {import('node:worker_threads').MessagePort} port
    * @param {import('./acks.js').Acks} acks
+   * @param {import('./offers.js').Offers | undefined} offers
    * @param {Handler} handler
    * @param {Pick<import('../index.js').WorkOptions, 'onError' | 'allFailures'>} reporting
    * @param {string} socket
    */
-  constructor(port, acks, handler, { onError, allFailures }, socket) {
+  constructor(port, acks, offers, handler, { onError, allFailures }, socket) {
     this.#socket = socket;
     this.#port = port;
     this.#acks = acks;
+    this.#offers = offers;
     this.#handler = handler;
     this.#hasHook = Boolean(onError);
     this.#allFailures = allFailures;
@@ -107,19 +111,21 @@ class Runner {
 
   // ---- Called by the other half. ----
 
-  /** @type {(answer: Uint8Array, received: number) => void} */
-  begin(answer, received) {
+  /** @type {(answer: Uint8Array, received: number, cells?: (number | undefined)[]) => void} */
+  begin(answer, received, cells) {
     /** @type {import('./message.js').Reporter} */
     const reporter = {
       progress: (token, json) => this.#port.postMessage(['progress', token, json]), warn: this.warn, stepHost: (token) => this.#stepHost(token),
     };
+    let index = 0;
     for (const [delivery, data] of frames(Buffer.from(answer.buffer, answer.byteOffset, answer.length))) {
       if (!delivery.token) continue;
       const message = /** @type {Delivery} */ (new Message(delivery, data, reporter));
       const scope = this.#home.runInAsyncScope(() => new AsyncResource('fairlead.Job'));
       const [position, controller] = [this.#newestFrom + this.#newest.length, new AbortController()];
       const job = { token: delivery.token, socket: this.#socket, over: false, isStopping: this.#isStopping, scope: this.#hasHook ? scope : undefined };
-      const task = { token: delivery.token, position, message, controller, revoked: '', scope, job, received, canSnooze: 'snoozes' in delivery };
+      const cell = cells?.[index++];
+      const task = { token: delivery.token, position, message, controller, revoked: '', scope, job, received, canSnooze: 'snoozes' in delivery, cell };
       this.#tasks.set(task.token, task);
       this.#newest.push(task);
       this.#unstarted.push(task);
@@ -130,7 +136,7 @@ class Runner {
   /** @type {(token: string, code: string) => void} */
   revoke(token, code) {
     const task = this.#tasks.get(token);
-    if (!task || task.revoked) return;
+    if (!task || task.revoked || task.cell !== undefined) return;
     task.revoked = code;
     task.job.over = true;
     const problem = new FairleadError(code, `message ${task.message.seq} of ${task.message.queue} was revoked: ${code}`);
@@ -174,10 +180,24 @@ class Runner {
     const end = performance.now() + SLICE;
     do {
       const task = /** @type {Task} */ (this.#unstarted.shift());
-      task.scope.runInAsyncScope(() => this.#handle(task));
+      if (task.cell === undefined || this.#accept(task, task.cell)) task.scope.runInAsyncScope(() => this.#handle(task));
       await undefined; // a handler that is done already is settled before the next one can block
     } while (this.#unstarted.length > 0 && performance.now() < end);
     setImmediate(() => this.#turn());
+  }
+
+  /**
+   * Reports whether a prefetched job may start, and drops it otherwise. The other half has then given it back, or does so at the stop.
+   * @type {(task: Task, cell: number) => boolean}
+   */
+  #accept(task, cell) {
+    if (!this.#stopped && this.#offers?.close(cell)) {
+      task.cell = undefined;
+      return true;
+    }
+    this.#tasks.delete(task.token);
+    this.#freed++;
+    return false;
   }
 
   /** @param {Task} task */

@@ -40,6 +40,9 @@ function encode(list) {
   return `[${entries}]`;
 }
 
+/** @type {(problem: { status?: number }) => boolean} */
+const isRefusal = ({ status }) => status === 400 || status === 413;
+
 /**
  * Prepares a refused list for another try, and reports whether one of its entries may explain the refusal.
  *
@@ -47,8 +50,8 @@ function encode(list) {
  * because the job is done all the same.
  * @type {(list: List, problem: { status?: number }) => boolean}
  */
-function isolate(list, { status }) {
-  if ((status !== 400 && status !== 413) || list.length === 0) return false;
+function isolate(list, problem) {
+  if (!isRefusal(problem) || list.length === 0) return false;
   if (list.length > 1) {
     for (const [job] of list) job.alone = true;
     return true;
@@ -58,4 +61,4 @@ function isolate(list, { status }) {
   return Boolean(output);
 }
 
-module.exports = { encode, first, isolate };
+module.exports = { encode, first, isolate, isRefusal };

@@ -3,6 +3,7 @@ const { builtin } = require('./builtin.js');
 const { setMaxListeners } = builtin('node:events');
 const { randomUUID } = builtin('node:crypto');
 const { constants } = builtin('node:os');
+const { inspect } = builtin('node:util');
 const { MessageChannel } = builtin('node:worker_threads');
 const { Acks } = require('./acks.js');
 const { setTimeout } = require('./clock.js');
@@ -12,6 +13,7 @@ const { connect } = require('./helper.js');
 const { byKind } = require('./kinds.js');
 const { log } = require('./log.js');
 const { around } = require('./middleware.js');
+const { Offers } = require('./offers.js');
 const { Runner } = require('./runner.js');
 const { duration, lacksNetwork, pathOf, requireNetwork } = require('./socket.js');
 const { milliseconds, refuseOptions } = require('./values.js');
@@ -36,7 +38,8 @@ async function work(capsule, handler, { signal, onError, allFailures, middleware
   deepenStacks();
   const { port1, port2 } = new MessageChannel();
   const ackMemory = Acks.memoryFor(settings.concurrency);
-  const worker = new Runner(port1, new Acks(ackMemory), wrapped, { onError, allFailures }, settings.socket);
+  const offerMemory = settings.prefetch > 0 ? Offers.memoryFor(settings.concurrency) : undefined;
+  const worker = new Runner(port1, new Acks(ackMemory), offerMemory && new Offers(offerMemory), wrapped, { onError, allFailures }, settings.socket);
   const stop = () => worker.stop();
   if (signal) {
     setMaxListeners(0, signal); // any number of workers may stop with it
@@ -45,7 +48,7 @@ async function work(capsule, handler, { signal, onError, allFailures, middleware
   working++;
   unfinished.add(worker);
   try {
-    await Promise.all([worker.run(), connect(port2, { ...settings, ackMemory })]);
+    await Promise.all([worker.run(), connect(port2, { ...settings, ackMemory, offerMemory })]);
   } finally {
     signal?.removeEventListener('abort', stop);
     unheed(worker);
@@ -62,16 +65,19 @@ function exitIfStuck() {
   process.exit();
 }
 
-function checked(capsule, { concurrency = 10, lease, socket, abandonAfter = 5000, helper = true, ...unknown }) {
+function checked(capsule, { concurrency = 10, prefetch = 0, lease, socket, abandonAfter = 5000, helper = true, ...unknown }) {
   if (!(Number.isInteger(concurrency) && concurrency >= 1 && concurrency <= 10_000)) {
     throw new RangeError(`concurrency is ${concurrency}: it has to be a whole number from 1 to 10000`);
+  }
+  if (!(Number.isInteger(prefetch) && prefetch >= 0 && prefetch <= 100_000)) {
+    throw new RangeError(`prefetch is ${inspect(prefetch)}: it has to be a whole number from 0 to 100000`);
   }
   refuseOptions('work', unknown);
   for (const [name, value] of Object.entries({ lease, abandonAfter })) {
     if (!(milliseconds(value ?? 0) >= 0)) throw new TypeError(`${name} is ${value}: write milliseconds, or text such as '30s'`);
   }
   return {
-    capsule: `${capsule}`, concurrency, helper, socket: pathOf(socket), processName: globalThis[PROCESS_NAME] ??= randomUUID(),
+    capsule: `${capsule}`, concurrency, prefetch, helper, socket: pathOf(socket), processName: globalThis[PROCESS_NAME] ??= randomUUID(),
     lease: lease ? duration(milliseconds(lease)) : undefined, abandonAfter: milliseconds(abandonAfter),
   };
 }

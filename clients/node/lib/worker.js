@@ -7,8 +7,10 @@ const { clearInterval, clearTimeout, performance, setImmediate, setInterval, set
 const { FairleadError } = require('./errors.js');
 const { frames } = require('./frames.js');
 const { Job } = require('./job.js');
+const { Offers } = require('./offers.js');
+const { PrefetchBuffer, WINDOW } = require('./prefetch.js');
 const { Pulls } = require('./pulls.js');
-const { encode, first, isolate } = require('./settlements.js');
+const { encode, first, isolate, isRefusal } = require('./settlements.js');
 const { call, exchange, lines, open, pools } = require('./socket.js');
 const { Watchdog } = require('./watchdog.js');
 
@@ -16,6 +18,7 @@ const PAUSE = 200; // ms until the agent is asked again
 const PATIENCE = 10_000; // ms that a worker without work waits for its last settlements to be confirmed
 const LINGER = 20; // ms that a settlement waits for a pull to travel with
 const TICK = 250; // ms between looks at time limits and progress
+const MAX_SLOTS = 100_000; // that a pull may declare
 
 /** Returns the percent-encoded host name, or '' if a sandbox hides it. @type {() => string} */
 function encodedHost() {
@@ -39,13 +42,15 @@ class Worker {
   session = undefined; // its id, while the agent is there
   earlier = new Set(); // jobs whose handlers an earlier session has started, and that still run
   pulls = new Pulls();
+  giveBackAt = Infinity; // when the timer for waiting jobs is due
   stopping = new AbortController();
   over = new AbortController();
 
-  constructor(port, { capsule, concurrency, lease, socket, abandonAfter, helper, processName, ackMemory }) {
+  constructor(port, { capsule, concurrency, prefetch, lease, socket, abandonAfter, helper, processName, ackMemory, offerMemory }) {
     Object.assign(this, { port, capsule, concurrency, lease, socket, helper, processName });
     this.credit = concurrency; // slots that the runner has reported free
     this.acks = new Acks(ackMemory);
+    this.buffer = prefetch > 0 ? new PrefetchBuffer(prefetch, concurrency, new Offers(offerMemory)) : undefined;
     this.watchdog = new Watchdog(concurrency, abandonAfter);
     this.path = `/v1/capsules/${encodeURIComponent(capsule)}/pull?${lease ? `lease=${lease}&` : ''}`;
   }
@@ -63,11 +68,12 @@ class Worker {
     const session = this.keepSession();
     await finished;
     clearInterval(ticks);
+    clearTimeout(this.giveBackTimer);
     globalThis.clearTimeout(this.patience);
     this.over.abort();
     for (const job of this.held.values()) {
       job.forget();
-      if (job.settlement) this.tell(new FairleadError('unavailable', 'the agent did not confirm this result in time: the job may be delivered again'), job);
+      if (job.settlement && !job.givenBack) this.tell(new FairleadError('unavailable', 'the agent did not confirm this result in time: the job may be delivered again'), job);
     }
     // The program may exit as soon as it hears this, and Node aborts if that ends a thread which is still closing a request.
     await session;
@@ -86,6 +92,7 @@ class Worker {
     }
     job.end(settlement);
     this.running--;
+    this.buffer?.noteEnd(job, performance.now());
     this.earlier.delete(job);
     this.watchdog.abandoned.delete(job);
     if (job.cutOff) this.settled(job, 'expired');
@@ -121,6 +128,7 @@ class Worker {
     this.watchdog.stoppingSince = Math.min(this.watchdog.stoppingSince, performance.now());
     this.problem ??= problem;
     this.stopping.abort();
+    if (this.buffer) this.startWaiting();
     this.soon();
   }
 
@@ -142,14 +150,17 @@ class Worker {
   soon() {
     this.turn ??= setImmediate(() => {
       this.turn = undefined;
+      const allowance = this.buffer?.allowance(performance.now()) ?? 0;
+      const free = this.credit + allowance - (this.buffer?.size ?? 0);
+      const pull = this.session && !this.stopped && this.unstarted.length === 0 && this.pulls.open(this.session, free);
+      if (this.buffer) this.startWaiting(); // after that decision, or a busy worker would always have unstarted jobs and never pull
       if (this.unstarted.length > 0 && !this.over.signal.aborted) {
         this.later(); // acks in shared memory wake nobody
       } else {
         clearTimeout(this.linger);
         this.linger = undefined;
       }
-      const pull = this.session && !this.stopped && this.unstarted.length === 0 && this.pulls.open(this.session, this.credit);
-      if (pull) this.take(pull);
+      if (pull) this.take(pull, Math.max(allowance, this.buffer?.size ?? 0));
       // Apart: an extension must not wait for what NATS has to confirm.
       const extension = (job) => ({ token: job.token, result: 'extend', lease: this.lease, progress: job.progress });
       if (this.session && this.extended.size > 0 && !this.blocked) this.settle(first(this.extended, extension));
@@ -206,12 +217,13 @@ class Worker {
   }
 
   extend = (job) => {
-    if (job.revoked) return;
+    if (job.revoked || job.givenBack) return;
     this.extended.add(job);
     this.soon();
   };
 
   revoke(token, reason) {
+    if (this.buffer) this.giveBack(this.buffer.withdraw((one) => one.job.token === token));
     const job = this.held.get(token);
     if (!job) this.pulls.revokeEarly(token, reason);
     else if (job.revoke(reason)) this.port.postMessage(['revoke', token, job.revoked]);
@@ -229,6 +241,7 @@ class Worker {
         if (problem instanceof FairleadError) this.suffer(problem); // else it broke off, and the next attempt tells why
       }
       this.session = undefined;
+      if (this.buffer) this.forgetWaiting();
       this.watchdog.awaySince = Math.min(this.watchdog.awaySince, performance.now());
       if (!signal.aborted) await sleep(PAUSE);
     }
@@ -250,26 +263,32 @@ class Worker {
   }
 
   // take asks for as many messages as there are free handlers that no other pull covers. What has ended travels along.
-  async take(pull) {
+  // extra is how many slots it declares for jobs that wait for a handler.
+  async take(pull, extra) {
     const list = first(this.ended, (job) => job.settlement);
     const { session } = this;
     const slots = this.concurrency - this.earlier.size;
-    const wait = this.earlier.size > 0 ? '1s' : '30s'; // only a new pull can declare those slots again
+    const declared = Math.min(slots + extra, MAX_SLOTS);
+    // Only a new pull can withdraw the extra slots, or declare those of earlier jobs again.
+    const wait = extra > 0 ? `${WINDOW}ms` : this.earlier.size > 0 ? '1s' : '30s';
     const request = {
       pool: pools.pull,
       method: 'POST',
       path: `${this.path}wait=${wait}&session=${session}&max=${pull.size}`,
-      headers: { Accept: 'application/vnd.fairlead.frames', 'Fairlead-Slots': `${slots}`, 'Fairlead-Pull-Number': `${pull.number}` },
+      headers: { Accept: 'application/vnd.fairlead.frames', 'Fairlead-Slots': `${declared}`, 'Fairlead-Pull-Number': `${pull.number}` },
       body: list.length ? encode(list) : undefined,
       signal: this.stopping.signal,
       hangUp: true,
     };
+    if (this.buffer) request.headers['Fairlead-Handlers'] = `${slots}`;
     try {
       const answer = await exchange(this.socket, request);
       this.noteLimit(answer, slots);
       this.pulls.invited = answer.header('fairlead-overlap') ? session : undefined;
       if (!this.pulls.isFirst(pull) && hasJobs(answer.body)) await this.pulls.turnOf(pull);
-      const failed = this.receive(answer.body, pull, session);
+      if (session === this.session) this.buffer?.noteInvitation(answer.header('fairlead-prefetch'), session);
+      const mayWait = extra > 0 || this.buffer?.wasInvitedIn(session);
+      const failed = mayWait ? this.hold(answer.body, pull, session, extra > 0) : this.receive(answer.body, pull, session);
       this.suffered = false;
       this.answered(list, ([job]) => failed.get(job.token) ?? 'ok');
     } catch (problem) {
@@ -304,6 +323,7 @@ class Worker {
     let again = false;
     list.forEach((entry, i) => {
       const [job, { result }] = entry;
+      if (job.givenBack && (result === 'extend' || !this.held.has(job.token))) return; // it must not be sent again
       const status = statusOf(entry, i);
       if (status === 'unavailable' || status === 'invalid') {
         again = true;
@@ -330,6 +350,7 @@ class Worker {
         const job = new Job(delivery, data, this.extend);
         this.held.set(job.token, job);
         this.unstarted.push(job.token);
+        this.buffer?.noteStart(job);
         if (session !== this.session) this.earlier.add(job);
         if (pull.revoked.has(job.token)) this.revoke(job.token, pull.revoked.get(job.token));
       }
@@ -344,6 +365,91 @@ class Worker {
     this.port.postMessage(['begin', copy, unixNow()], [copy.buffer]);
   }
 
+  // hold is receive for a session that has had an invitation to prefetch, whose jobs may have to wait for a handler.
+  hold(answer, pull, session, prefetched) {
+    const failed = new Map();
+    const now = performance.now();
+    let [start, giveBackAt] = [0, Infinity];
+    for (const [delivery, data] of frames(answer)) {
+      const frame = answer.subarray(start, data.byteOffset - answer.byteOffset + data.length);
+      start += frame.length;
+      if (delivery.settle_failed) {
+        for (const { token, status } of delivery.settle_failed) failed.set(token, status);
+      } else if (!prefetched || session === this.session) { // the end of its session has returned a prefetched job
+        const job = new Job(delivery, data, this.extend);
+        job.session = session;
+        this.held.set(job.token, job);
+        giveBackAt = Math.min(giveBackAt, this.buffer.hold(job, frame, prefetched, now));
+        if (session !== this.session) this.earlier.add(job);
+      }
+    }
+    if (pull.revoked.size > 0) this.giveBack(this.buffer.withdraw(({ job }) => pull.revoked.has(job.token)));
+    this.startWaiting();
+    this.giveBackBy(giveBackAt);
+    return failed;
+  }
+
+  // startWaiting hands waiting jobs to the free handlers, once the runner has started the earlier ones. At a stop, the others go back.
+  startWaiting() {
+    if (this.buffer.size > 0 && (this.stopped || this.unstarted.length === 0)) {
+      const batch = this.buffer.start(this.credit, Boolean(this.stopped));
+      if (batch.length > 0) this.handOver(batch);
+    }
+    if (this.stopped) this.giveBack(this.buffer.withdraw(() => true));
+  }
+
+  handOver(batch) {
+    const answer = new Uint8Array(batch.reduce((sum, { frame }) => sum + frame.length, 0));
+    let at = 0;
+    for (const { job, frame } of batch) {
+      answer.set(frame, at);
+      at += frame.length;
+      this.unstarted.push(job.token);
+    }
+    this.running += batch.length;
+    this.credit -= batch.length;
+    this.port.postMessage(['begin', answer, unixNow(), batch.map(({ cell }) => cell)], [answer.buffer]);
+  }
+
+  // giveBackBy has the overdue jobs given back at that time, or earlier.
+  giveBackBy(time) {
+    if (time >= this.giveBackAt) return;
+    clearTimeout(this.giveBackTimer);
+    this.giveBackAt = time;
+    this.giveBackTimer = setTimeout(() => {
+      this.giveBackAt = Infinity;
+      this.giveBack(this.buffer.withdrawOverdue(performance.now()));
+      this.giveBackBy(this.buffer.nextDeadline());
+    }, Math.max(Math.ceil(time - performance.now()), 1));
+  }
+
+  // giveBack returns jobs from the buffer to their places in the queue.
+  giveBack(withdrawn) {
+    for (const { job, cell } of withdrawn) {
+      if (cell !== undefined) this.running--; // the runner reports its slot as free when it has dropped the job
+      job.giveBack();
+      this.earlier.delete(job);
+      this.extended.delete(job);
+      if (job.session === this.session) this.ended.add(job);
+      else this.drop(job);
+      this.soon();
+    }
+  }
+
+  // forgetWaiting drops the jobs that no handler has started. The end of their session returns them, and the next agent may not know the
+  // result unstarted.
+  forgetWaiting() {
+    this.buffer.noteInvitation(undefined, '');
+    this.giveBack(this.buffer.withdraw(() => true));
+    for (const job of this.held.values()) if (job.givenBack) this.drop(job);
+    this.soon();
+  }
+
+  drop(job) {
+    this.held.delete(job.token);
+    this.ended.delete(job);
+  }
+
   noteLimit(answer, slots) {
     const limit = answer.header('fairlead-concurrency');
     if (!(answer.header('fairlead-limited') || Number(limit) < slots)) return;
@@ -352,6 +458,10 @@ class Worker {
   }
 
   refused(list, problem) {
+    if (list.length === 1 && list[0][1].result === 'unstarted' && isRefusal(problem)) { // an older agent has taken the socket
+      this.drop(list[0][0]);
+      return true;
+    }
     if (!isolate(list, problem)) return false;
     if (list.length === 1) this.warn('refused', `a job's output is dropped, because the agent has refused it: ${problem.message}`);
     return true;
@@ -361,7 +471,7 @@ class Worker {
     job.forget();
     this.extended.delete(job);
     if (!this.held.delete(job.token)) return;
-    if (status === 'ok' || status === 'already_settled' || status === 'cancelled' || job.revoked) return;
+    if (status === 'ok' || status === 'already_settled' || status === 'cancelled' || job.revoked || job.givenBack) return;
     this.tell(new FairleadError(status, `the agent did not accept this job's result: ${status}`), job);
   }
 

@@ -68,6 +68,9 @@ await publish('orders', '17', { dedup: 'always' });
 
 // @ts-expect-error: there is no such option
 await work('orders', () => {}, { concurency: 1 });
+await work('orders', () => {}, { concurrency: 32, prefetch: 4 });
+// @ts-expect-error: a prefetch is a number
+await work('orders', () => {}, { prefetch: true });
 // @ts-expect-error: a handler is needed
 await work('orders');
 
