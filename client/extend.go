@@ -75,6 +75,9 @@ func (w *worker) extendLeases(ctx context.Context, now time.Time, age time.Durat
 	w.extendAt = now.Add(w.extendPeriod)
 	var all []api.Settlement
 	for token, j := range w.held {
+		if !j.running && j.result.Result == api.Unstarted { // another agent would adopt it
+			continue
+		}
 		if j.running && j.revoked != "" || !j.progressed && now.Sub(j.extendedAt) < age {
 			continue
 		}

@@ -118,6 +118,7 @@ capsules: [{name: default, queues: [default], concurrency: 1024}]
 		panic(err) // the text is constant, and a test parses it
 	}
 	c.Agent.ID = randomID()
+	c.Capsules[0].FollowsSlots = true // nobody has chosen that concurrency, so it must not rule out prefetch
 	c.Listen.Socket = filepath.Join(dir, "agent.sock")
 	c.Listen.AdminSocket = filepath.Join(dir, "admin.sock")
 	c.NATS.Embedded.StoreDir = filepath.Join(dir, "jetstream")

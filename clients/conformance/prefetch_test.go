@@ -1,6 +1,7 @@
 package conformance
 
 import (
+	"slices"
 	"strconv"
 	"syscall"
 	"testing"
@@ -33,7 +34,7 @@ func TestPrefetch(t *testing.T) {
 		{"a lost session's prefetched jobs are forgotten", lostSessionsJobsAreForgotten},
 	}
 	for _, c := range longtest.Size(cases[:1], cases) {
-		for _, p := range programs {
+		for _, p := range append(slices.Clone(programs), pool) {
 			t.Run(c.name+"/"+p.name, func(t *testing.T) {
 				t.Parallel()
 				p.check(t)
