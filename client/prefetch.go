@@ -92,7 +92,8 @@ func (w *worker) hold(jobs []*job, now time.Time) {
 }
 
 // nextWaiting returns the index of the job that should start, or -1. Within the queue of the oldest job, that is one of the
-// highest level, and then of the tenant that runs the fewest jobs here.
+// highest level, then of a tenant that runs nothing here, and then the oldest. Evening out the tenants' handlers any further
+// would undo their weights.
 func (w *worker) nextWaiting() int {
 	b, best := &w.buffer, -1
 	isKept := b.keepsOne && w.running == w.concurrency-1
@@ -102,7 +103,7 @@ func (w *worker) nextWaiting() int {
 		}
 		if best < 0 {
 			best = i
-		} else if o := b.waiting[best]; j.Queue == o.Queue && (j.Priority < o.Priority || j.Priority == o.Priority && b.running[j.Key] < b.running[o.Key]) {
+		} else if o := b.waiting[best]; j.Queue == o.Queue && (j.Priority < o.Priority || j.Priority == o.Priority && b.running[j.Key] == 0 && b.running[o.Key] > 0) {
 			best = i
 		}
 	}

@@ -132,6 +132,23 @@ func TestAQuietJobStartsWhenPrefetchedJobsBeginToHang(t *testing.T) {
 	}
 }
 
+func TestPrefetchKeepsTheTenantsWeights(t *testing.T) {
+	harness.Virtually(t, func(t *testing.T) {
+		f := startPrefetchFleet(t, "fair_share: {weights: {busy: 3}}", "")
+		f.flood(2000, "")
+		f.Batch("q", harness.BatchJobs(2000, "x", harness.BatchJob{Key: "light"})...)
+		f.work(1, 8, client.Prefetch(3))
+		time.Sleep(2 * time.Second)
+		started := map[string]float64{}
+		for _, k := range f.Queue("q").Keys {
+			started[k.Key] = 2000 - float64(k.Waiting)
+		}
+		if ratio := started["busy"] / started["light"]; !(ratio > 2.5 && ratio < 3.5) {
+			t.Errorf("the started jobs are %v, want three to one", started)
+		}
+	})
+}
+
 func TestALimitOfJobsCountsNoneThatWasGivenBack(t *testing.T) {
 	harness.Virtually(t, func(t *testing.T) {
 		f := startPrefetchFleet(t, "", "")

@@ -152,23 +152,23 @@ class PrefetchBuffer {
 
   /**
    * Returns the index of the job that should start, or -1. Within the queue of the oldest job, that is one of the highest level, and then
-   * of the tenant that runs the fewest jobs here.
+   * of a tenant that runs nothing here.
    * @type {(stopping: boolean, isKept: boolean) => number}
    */
   #next(stopping, isKept) {
-    let [index, fewest] = [-1, 0];
+    let [index, bestIsIdle] = [-1, false];
     let best;
     for (let i = 0; i < this.#waiting.length; i++) {
       const { job: { delivery }, prefetched } = this.#waiting[i];
       if (best && (delivery.queue !== best.queue || delivery.priority > best.priority)) continue;
       const ties = delivery.priority === best?.priority;
-      if (best && ties && (fewest === 0 || delivery.key === best.key)) continue; // a long buffer then needs few lookups
+      if (best && ties && (bestIsIdle || delivery.key === best.key)) continue; // a long buffer then needs few lookups
       const running = this.#runningOf(delivery.key);
       if (prefetched && (stopping || (isKept && running > 0))) continue;
-      if (best && ties && running >= fewest) continue;
+      if (best && ties && running > 0) continue;
       index = i;
       best = delivery;
-      fewest = running;
+      bestIsIdle = running === 0;
     }
     return index;
   }

@@ -66,7 +66,7 @@ test('a job waits 200 ms, or a twentieth of its time limit', () => {
 test("jobs start within the oldest job's queue, by level, tenant and age", () => {
   const buffer = invited();
   hold(buffer, [{}, { queue: 'other', priority: 0 }, {}, { key: 'b' }, { priority: 0 }, { key: 'b' }]);
-  assert.deepEqual(tokens([...buffer.start(4, false), ...buffer.start(4, false)]), [5, 4, 1, 2, 6, 3]);
+  assert.deepEqual(tokens([...buffer.start(4, false), ...buffer.start(4, false)]), [5, 4, 1, 2, 3, 6]);
 });
 
 test('the last handler is kept from prefetched jobs of a running tenant, also after the invitation', () => {

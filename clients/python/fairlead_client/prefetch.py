@@ -5,7 +5,6 @@ from __future__ import annotations
 import math
 from collections import defaultdict, deque
 from dataclasses import dataclass
-from itertools import repeat
 
 from .held import MAX_SLOTS, Held
 
@@ -54,11 +53,10 @@ class Lane:
         self.tenants: dict[str, int] = {}  #: how many of them each has
 
     def best(self, running: dict[str, int]) -> Waiting:
-        """Return the oldest job of the tenants that run the fewest."""
-        if len(self.tenants) == 1 or self.jobs[0].tenant not in running:
+        """Return the oldest job of a tenant that runs nothing, or else the oldest job."""
+        if all(tenant in running for tenant in self.tenants):
             return self.jobs[0]
-        fewest = min(map(running.get, self.tenants, repeat(0)))
-        return next(job for job in self.jobs if running.get(job.tenant, 0) == fewest)
+        return next(job for job in self.jobs if job.tenant not in running)
 
 
 def _count(counts: dict[str, int], tenant: str, change: int) -> None:
@@ -137,7 +135,7 @@ class Buffer:
         return started
 
     def _next(self, stopping: bool, *, kept: bool) -> Waiting | None:
-        """Within the queue of the oldest job, choose the highest level, then the tenant that runs the fewest jobs here, then the oldest."""
+        """Within the queue of the oldest job, choose the highest level, then a tenant that runs nothing here, then the oldest."""
         running = self._running
         offers = []  # of each lane: the number of its oldest job that may start, and its best job
         for lane in self._lanes.values():
@@ -149,7 +147,7 @@ class Buffer:
         if len(offers) < 2:
             return offers[0][1] if offers else None
         queue = min(offers)[1].queue
-        return min((job for _, job in offers if job.queue == queue), key=lambda job: (job.level, running.get(job.tenant, 0), job.number))
+        return min((job for _, job in offers if job.queue == queue), key=lambda job: (job.level, job.tenant in running, job.number))
 
     def remove_overdue(self, now: float) -> list[Held]:
         """Remove and return the jobs that have waited too long."""

@@ -192,7 +192,7 @@ class TestOrder(Rules):
                 buffer.note_end(running.pop(draw.randrange(5)).held, 0)
             counts = Counter(job.tenant for job in running)
             jobs = [job for job in buffer.waiting.values() if not (job.prefetched and (stopping or keeps_one and counts[job.tenant]))]
-            wanted = sorted((job for job in jobs if job.queue == jobs[0].queue), key=lambda job: (job.level, counts[job.tenant]))[:1]
+            wanted = sorted((job for job in jobs if job.queue == jobs[0].queue), key=lambda job: (job.level, counts[job.tenant] > 0))[:1]
             self.assertEqual(buffer.start(1, stopping=stopping), wanted)
             running += wanted
 

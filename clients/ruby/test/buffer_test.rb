@@ -139,9 +139,9 @@ class BufferTest < Minitest::Test
   def test_jobs_start_within_the_oldest_ones_queue_by_level_then_tenant_then_age
     deliver(1..4)
     deliver({ 5 => {}, 6 => { queue: "other", priority: 0, key: "c" }, 7 => { key: "b" }, 8 => { priority: 0 }, 9 => { key: "b" }, 10 => {} })
-    finish(1, 2, 8, 7, 9, 5)
+    finish(1, 2, 8, 7, 5, 6)
 
-    assert_equal [8, 7, 9, 5, 6, 10], started.drop(4)
+    assert_equal [8, 7, 5, 6, 9, 10], started.drop(4)
   end
 
   def test_the_search_for_the_next_job_never_ends_too_early
@@ -160,7 +160,7 @@ class BufferTest < Minitest::Test
 
   def plain_choice(waiting, running_keys)
     queue = waiting.values.first[:queue]
-    waiting.select { |_, job| job[:queue] == queue }.min_by { |seq, job| [job[:priority], running_keys.count(job[:key]), seq] }.first
+    waiting.select { |_, job| job[:queue] == queue }.min_by { |seq, job| [job[:priority], running_keys.include?(job[:key]) ? 1 : 0, seq] }.first
   end
 
   def test_the_last_handler_is_kept_from_prefetched_jobs_even_after_the_invitation_has_ended

@@ -42,7 +42,7 @@ var prefetchObstacles = map[api.Prefetch]string{
 	api.NoPrefetchStandby:     "its capsule is a standby, or is failing its jobs",
 	api.NoPrefetchDraining:    "the agent is draining",
 	api.NoPrefetchFewHandlers: "it has fewer than four handlers, and a queue keeps slots for quiet tenants",
-	api.NoPrefetchBacklog:     "its queues have no backlog",
+	api.NoPrefetchBacklog:     "it has not met a backlog of short jobs",
 }
 
 func printWorkers(w io.Writer, list *api.WorkerList) {

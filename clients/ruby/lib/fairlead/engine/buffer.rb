@@ -163,22 +163,22 @@ module Fairlead
         @alarm.signal
       end
 
-      # Within the queue of the oldest job that may start, the next is of the highest level, and then of the tenant that runs fewest here.
+      # Within the queue of the oldest job that may start, the next is of the highest level, and then of a tenant that runs nothing here.
       def next_index
         level = @levels.keys.min
-        fewest = fewest_running
+        any_idle = any_idle_tenant?
         best = nil
         @waiting.each_with_index do |one, index|
           next unless (best.nil? || precedes?(one.job, @waiting[best].job)) && may_start?(one)
 
           best = index
-          break if one.job.priority == level && @running[one.job.key] == fewest # no later job can precede it
+          break if one.job.priority == level && !(any_idle && @running.key?(one.job.key)) # no later job can precede it
         end
         best
       end
 
-      # The fewest handlers that the tenant of a waiting job has.
-      def fewest_running = @tenants.size > @running.size ? 0 : @tenants.keys.map { |key| @running[key] }.min
+      # Whether the tenant of some waiting job runs nothing here.
+      def any_idle_tenant? = @tenants.each_key.any? { |key| !@running.key?(key) }
 
       def may_start?(entry)
         return true unless entry.prefetched
@@ -189,7 +189,7 @@ module Fairlead
       def precedes?(job, older)
         return job.priority < older.priority && job.queue == older.queue unless job.priority == older.priority
 
-        job.key != older.key && @running[job.key] < @running[older.key] && job.queue == older.queue
+        !@running.key?(job.key) && @running.key?(older.key) && job.queue == older.queue
       end
 
       def occupy(job)
