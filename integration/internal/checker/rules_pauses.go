@@ -65,7 +65,7 @@ func (o *oracle) checkPayments() {
 }
 
 // chargedRuns returns the least and the most runs of the job that can have been charged at some time during s. The run
-// after a pause is free.
+// after a pause is free, and a job that goes back unstarted is refunded.
 func (o *oracle) chargedRuns(j *job, s span) (least, most int) {
 	most = o.unseenAttempts(span{j.origin.from, min(s.to, j.endedBy())})
 	if j.endedBy() >= s.from && slices.ContainsFunc(o.pulls, func(p *pull) bool { return p.requestSpan().overlaps(s) }) {
@@ -73,11 +73,19 @@ func (o *oracle) chargedRuns(j *job, s span) (least, most int) {
 	}
 	mayBeFree, isFree := false, false
 	for _, d := range j.deliveries {
-		if d.pull.to < s.from && !mayBeFree {
+		unstarted := filter(d.settlements, func(s *settlement) bool { return s.result == api.Unstarted && s.mayHaveApplied() })
+		isRefunded := slices.ContainsFunc(unstarted, func(st *settlement) bool {
+			return st.answer == api.StatusOK && st.to < min(s.from, o.earliestExpiry(d))
+		})
+		if d.pull.to < s.from && !mayBeFree && len(unstarted) == 0 {
 			least++
 		}
-		if d.pull.taken.from <= s.to && !isFree {
+		if d.pull.taken.from <= s.to && !isFree && !isRefunded {
 			most++
+		}
+		if len(unstarted) > 0 { // if the job has gone back unstarted, its pause goes on
+			isFree = isFree && isRefunded
+			continue
 		}
 		mayBeFree = slices.ContainsFunc(d.settlements, func(s *settlement) bool { return s.pause != "" && s.mayHaveApplied() })
 		isFree = o.confirmedPause(d) != nil

@@ -68,7 +68,9 @@ func (b *Book) returnJobsLocked(returns []pendingReturn) {
 	})
 	b.loops.Go(func() {
 		for _, ret := range returns {
-			ret.settlement.Said = ret.fromApp && ret.result == TimedOut
+			if ret.fromApp && ret.result == TimedOut {
+				ret.settlement.Said = true
+			}
 			b.leaders.Return(ret.m, ret.settlement, func(st api.Status) { b.finishReturn(ret, st) })
 		}
 	})

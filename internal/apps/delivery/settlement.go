@@ -53,7 +53,7 @@ type Settlement struct {
 // identify the job unset.
 func (s *Settlement) toQueueSettlement() queue.Settlement {
 	if s.result == api.Unstarted {
-		return queue.Settlement{Result: queue.Unused, Reason: queue.NotNeeded}
+		return queue.Settlement{Result: queue.Unused, Reason: queue.NotNeeded, Said: true}
 	}
 	return queue.Settlement{
 		Result: queue.Result(s.result), Delay: s.delay, Reason: s.reason, WholeKey: s.wholeKey, WholeQueue: s.wholeQueue,
