@@ -21,9 +21,16 @@ func (in intent) interrupts() bool {
 // mayBeInterrupted reports whether the job's last delivery before t might have ended with an interruption.
 func (j *job) mayBeInterrupted(t moment) bool {
 	return slices.ContainsFunc(j.deliveries, func(d *delivery) bool {
-		resumed := slices.ContainsFunc(j.deliveries, func(next *delivery) bool { return next.Snoozes > d.Snoozes && next.pull.to < t })
+		resumed := slices.ContainsFunc(j.deliveries, func(next *delivery) bool {
+			return next.Snoozes > d.Snoozes && next.pull.to < t && len(next.unstartedReturns()) == 0
+		})
 		return d.pull.to < t && !resumed && slices.ContainsFunc(d.settlements, func(s *settlement) bool { return s.interrupts() && s.mayHaveApplied() })
 	})
+}
+
+// unstartedReturns returns the settlements that may have given the job back before it started.
+func (d *delivery) unstartedReturns() []*settlement {
+	return filter(d.settlements, func(s *settlement) bool { return s.result == api.Unstarted && s.mayHaveApplied() })
 }
 
 // confirmedPause returns the settlement that has certainly paused the delivery, or nil.
@@ -73,7 +80,7 @@ func (o *oracle) chargedRuns(j *job, s span) (least, most int) {
 	}
 	mayBeFree, isFree := false, false
 	for _, d := range j.deliveries {
-		unstarted := filter(d.settlements, func(s *settlement) bool { return s.result == api.Unstarted && s.mayHaveApplied() })
+		unstarted := d.unstartedReturns()
 		isRefunded := slices.ContainsFunc(unstarted, func(st *settlement) bool {
 			return st.answer == api.StatusOK && st.to < min(s.from, o.earliestExpiry(d))
 		})
