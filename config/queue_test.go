@@ -237,7 +237,7 @@ func TestDev(t *testing.T) {
 	q := defaultQueue("default")
 	q.Levels, q.LevelNames, q.DefaultPriority, q.FairShare.Enabled = 3, []string{"high", "medium", "low"}, 1, true
 	want.Queues = []Queue{q}
-	want.Capsules = []Capsule{{Name: "default", Queues: []string{"default"}, Order: OrderStrict, Concurrency: 1024, Lease: time.Minute, FailingAfter: 20}}
+	want.Capsules = []Capsule{{Name: "default", Queues: []string{"default"}, Order: OrderStrict, Concurrency: 1024, FollowsSlots: true, Lease: time.Minute, FailingAfter: 20}}
 	diff(t, c, want)
 
 	// Defaults are not shared between configurations.

@@ -3,6 +3,7 @@ package command
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"math"
 	"syscall"
@@ -98,7 +99,8 @@ func (a *app) workCommand() *cobra.Command {
 	}
 	flags := command.Flags()
 	concurrency := addNumberFlag(command, "concurrency", 1, 500, "how many jobs run at once, at most 500")
-	prefetch := flags.Uint8("prefetch", 0, "hold up to this many further jobs for each one that can run, during a backlog of short jobs")
+	var prefetch uint64
+	flags.Var(uint64Flag{&prefetch, parsePrefetch}, "prefetch", "hold up to this many further jobs for each one that can run, during a backlog of short jobs")
 	var lease time.Duration
 	addDurationFlag(command, &lease, "lease", time.Second, "the length of each job's lease (default: the capsule's lease setting)")
 	untilEmpty := flags.Bool("exit-when-empty", false, "exit when no job is due or running; wait for rate limits, but not for paused queues, jobs of the future, or a plan that allows no start within 90s")
@@ -109,7 +111,7 @@ func (a *app) workCommand() *cobra.Command {
 		if err := checkWorkArguments(command, args); err != nil {
 			return err
 		}
-		options := []client.Option{client.Lease(lease), client.Limit(*limit), client.Prefetch(int(*prefetch)), client.Logger(slog.New(slog.NewTextHandler(a.stderr, nil)))}
+		options := []client.Option{client.Lease(lease), client.Limit(*limit), client.Prefetch(int(prefetch)), client.Logger(slog.New(slog.NewTextHandler(a.stderr, nil)))}
 		if *untilEmpty {
 			options = append(options, client.UntilEmpty())
 		}
@@ -211,4 +213,15 @@ func (a *app) work(ctx context.Context, runner jobRunner, kill func(), run func(
 			return printSummary(errReported)
 		}
 	}
+}
+
+// maxPrefetch is the largest value of --prefetch.
+const maxPrefetch = 100_000
+
+func parsePrefetch(s string) (uint64, error) {
+	n, err := parseAmount(s)
+	if err != nil || n > maxPrefetch {
+		return 0, fmt.Errorf("the value must be from 0 to %d", maxPrefetch)
+	}
+	return n, nil
 }
