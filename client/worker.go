@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"math"
-	"math/rand/v2"
 	"runtime"
 	"runtime/debug"
 	"sync"
@@ -32,9 +31,6 @@ const (
 	// linger is how long the worker delays a request for handlers that are about to finish, so that many quick jobs
 	// share one request.
 	linger = time.Millisecond
-
-	minBackoff = 50 * time.Millisecond // the delay after a failed request; doubles up to maxBackoff
-	maxBackoff = 500 * time.Millisecond
 
 	idleWait      = 200 * time.Millisecond // how long a pull waits for a job with UntilEmpty
 	hangUpTimeout = 2 * time.Second        // how long a stopping worker waits for its last pulls
@@ -493,10 +489,3 @@ func (w *worker) recordAgentResult(err error) {
 	}
 	w.agentDown = err != nil
 }
-
-// nextBackoff doubles pause, and keeps it between minBackoff and maxBackoff.
-func nextBackoff(pause time.Duration) time.Duration { return min(max(2*pause, minBackoff), maxBackoff) }
-
-// jitter returns a random duration between pause/2 and pause, so that an agent's workers do not all retry at the same
-// moment.
-func jitter(pause time.Duration) time.Duration { return pause/2 + rand.N(pause/2+1) }
