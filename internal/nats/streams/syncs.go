@@ -27,12 +27,15 @@ import (
 const (
 	// syncKeys is the number of writes in one burst.
 	syncKeys = 16
-	// A gap below unsyncedGap is too short for any disk. A burst whose gaps all reach syncedGap may have had syncs.
-	unsyncedGap = 10 * time.Microsecond
-	syncedGap   = 60 * time.Microsecond
+	// An overwrite below unsyncedGap is too short for a disk. Without a sync, one takes up to 15 µs on a slow processor.
+	unsyncedGap = 20 * time.Microsecond
+	// A first write is less work, and counts as fast below fastFirstWrite.
+	fastFirstWrite = 10 * time.Microsecond
+	// A burst whose gaps all reach syncedGap may have had syncs.
+	syncedGap = 60 * time.Microsecond
 	// With more consumers than maxWatchers, overwrites are slow even without a sync, because each consumer hears of the removal.
 	maxWatchers = 50
-	// maxBursts limits the bursts of a measurement whose gaps lie between those two, as they can on a busy machine.
+	// maxBursts limits the bursts of a measurement whose gaps are neither short nor long, as they can on a busy machine.
 	maxBursts = 8
 	// firstUnreadServer is the oldest nats-server whose source has not been checked for the order of stamps and syncs.
 	firstUnreadServer = "2.16.0"
@@ -128,7 +131,7 @@ func (p syncProbe) measure(ctx context.Context) (Syncs, error) {
 		return SyncsUnknown, err
 	}
 	// The oldest key is never overwritten.
-	overwrites, err := p.judgeBursts(ctx, func() []string { return keys[1:] })
+	overwrites, err := p.judgeBursts(ctx, unsyncedGap, func() []string { return keys[1:] })
 	switch {
 	case err != nil || overwrites == SyncsUnknown:
 		return SyncsUnknown, err
@@ -142,9 +145,9 @@ func (p syncProbe) measure(ctx context.Context) (Syncs, error) {
 	if p.watchers > maxWatchers {
 		return SyncsUnknown, nil
 	}
-	firstWrites, final := judgeTimes(firstTimes)
+	firstWrites, final := judgeTimes(firstTimes, fastFirstWrite)
 	if !final {
-		firstWrites, err = p.judgeBursts(ctx, p.newKeys)
+		firstWrites, err = p.judgeBursts(ctx, fastFirstWrite, p.newKeys)
 	}
 	if firstWrites != SyncsLater {
 		return SyncsUnknown, err
@@ -172,22 +175,22 @@ func (p syncProbe) burst(ctx context.Context, subjects []string) ([]probeWrite, 
 }
 
 // judgeBursts repeats a burst until its timestamps allow a final result, at most maxBursts times.
-func (p syncProbe) judgeBursts(ctx context.Context, subjects func() []string) (Syncs, error) {
+func (p syncProbe) judgeBursts(ctx context.Context, short time.Duration, subjects func() []string) (Syncs, error) {
 	for range maxBursts {
 		_, times, err := p.burst(ctx, subjects())
 		if err != nil {
 			return SyncsUnknown, err
 		}
-		if syncs, final := judgeTimes(times); final {
+		if syncs, final := judgeTimes(times, short); final {
 			return syncs, nil
 		}
 	}
 	return SyncsUnknown, nil
 }
 
-// judgeTimes returns what the timestamps of one burst show, and false if another burst may show more. A gap that is not
-// positive proves nothing, because the server's clock may be coarse, or may have been set back.
-func judgeTimes(times []time.Time) (syncs Syncs, final bool) {
+// judgeTimes returns what the timestamps of one burst show, and false if another burst may show more. A gap below short
+// had no sync. A gap that is not positive proves nothing, because the server's clock may be coarse, or may have been set back.
+func judgeTimes(times []time.Time, short time.Duration) (syncs Syncs, final bool) {
 	var gaps []time.Duration
 	for i := 1; i < len(times); i++ {
 		if gap := times[i].Sub(times[i-1]); gap > 0 {
@@ -197,7 +200,7 @@ func judgeTimes(times []time.Time) (syncs Syncs, final bool) {
 	switch {
 	case len(gaps) == 0:
 		return SyncsUnknown, true
-	case slices.Min(gaps) < unsyncedGap:
+	case slices.Min(gaps) < short:
 		return SyncsLater, true
 	case slices.Min(gaps) >= syncedGap && len(gaps) == len(times)-1:
 		return SyncsAlways, true

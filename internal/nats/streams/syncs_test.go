@@ -17,8 +17,8 @@ func TestOnlyAShortGapProvesThatAServerDoesNotSync(t *testing.T) {
 		final bool
 	}{
 		"a disk":                    {[]time.Duration{60, 4000, 110}, SyncsAlways, true},
-		"one short gap under load":  {[]time.Duration{900, 9, 4000}, SyncsLater, true},
-		"too long for a proof":      {[]time.Duration{10, 200}, SyncsUnknown, false},
+		"one short gap under load":  {[]time.Duration{900, 19, 4000}, SyncsLater, true},
+		"too long for a proof":      {[]time.Duration{20, 200}, SyncsUnknown, false},
 		"too short for a disk":      {[]time.Duration{59, 200}, SyncsUnknown, false},
 		"a coarse clock":            {[]time.Duration{0, 1000, 0}, SyncsUnknown, false},
 		"a clock that is set back":  {[]time.Duration{200, -5000, 200}, SyncsUnknown, false},
@@ -28,7 +28,7 @@ func TestOnlyAShortGapProvesThatAServerDoesNotSync(t *testing.T) {
 		for i, gap := range c.gaps {
 			times = append(times, times[i].Add(gap*time.Microsecond))
 		}
-		if got, final := judgeTimes(times); got != c.want || final != c.final {
+		if got, final := judgeTimes(times, unsyncedGap); got != c.want || final != c.final {
 			t.Errorf("%s: %v, %v; want %v, %v", name, got, final, c.want, c.final)
 		}
 	}
@@ -83,6 +83,8 @@ func TestOnlySlowOverwritesAfterFastFirstWritesProveSyncs(t *testing.T) {
 		"a stock server that syncs":  {modelServer{firstWrites: []time.Duration{200}, overwrite: 200}, SyncsUnknown, 2, nil},
 		"a slow file system":         {modelServer{firstWrites: []time.Duration{40}, overwrite: 70}, SyncsUnknown, 2 + maxBursts, nil},
 		"a server without syncs":     {modelServer{firstWrites: []time.Duration{3}, overwrite: 5}, SyncsLater, 2, nil},
+		"that server on a slow CPU":  {modelServer{firstWrites: []time.Duration{6}, overwrite: 14}, SyncsLater, 2, nil},
+		"first writes not fast":      {modelServer{firstWrites: []time.Duration{14}, overwrite: 70}, SyncsUnknown, 2 + maxBursts, nil},
 		"a disk with very fast ones": {modelServer{firstWrites: []time.Duration{3}, overwrite: 30}, SyncsUnknown, 1 + maxBursts, nil},
 		"a stream that is recreated": {modelServer{firstWrites: []time.Duration{3}, overwrite: 200, recreateBefore: 2}, SyncsUnknown, 2, errProbeChanged},
 	} {
