@@ -117,7 +117,7 @@ func (r *torture) killWorker() {
 	i := r.random.IntN(len(r.workers))
 	r.alive(r.workers[i])
 	r.workers[i].Kill()
-	r.workers[i] = harness.StartClientWorker(r.t, r.tapped[i], "../..", harness.ClientLanguages[i], r.log)
+	r.workers[i] = r.startWorker(i)
 }
 
 func (r *torture) killServer() {

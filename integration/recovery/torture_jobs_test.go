@@ -54,7 +54,7 @@ func (p *torturePublisher) publishOne(ctx context.Context, m client.Message) {
 	if kinds, roll := []string{"slow", "flaky", "flaky", "bad", "snoozes", "throttled"}, p.random.IntN(30); roll < len(kinds) {
 		job.kind = kinds[roll]
 	}
-	if p.queue == "ordered" {
+	if p.queue == "ordered" && !p.prefetches {
 		job.lane = m.Key
 	}
 	m.Delay = p.drawDelay()

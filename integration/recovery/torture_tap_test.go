@@ -49,6 +49,9 @@ type wiretap struct {
 
 	// A session has its own connection, so its events can arrive before the deliveries that they concern.
 	revokedTokens, endedSessions map[string]bool
+
+	prefetched int // deliveries to pulls that declared more slots than handlers
+	givenBack  int // accepted settlements with the result unstarted
 }
 
 func newWiretap() *wiretap {
@@ -69,6 +72,12 @@ func (w *wiretap) deliveries() map[string][]tappedDelivery {
 		}
 	}
 	return all
+}
+
+func (w *wiretap) prefetchCounts() (prefetched, givenBack int) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.prefetched, w.givenBack
 }
 
 // proxyFor returns a stand-in for an agent, whose socket leads to the real one's across restarts.
@@ -104,6 +113,11 @@ type tappedRequest struct {
 }
 
 func (r tappedRequest) isSession() bool { return r.URL.Path == "/v1/session" }
+
+func (r tappedRequest) prefetches() bool {
+	handlers := r.Header.Get(api.HeaderHandlers)
+	return handlers != "" && handlers != r.Header.Get(api.HeaderSlots)
+}
 
 // relay serves one connection until either side closes it.
 func (w *wiretap) relay(t *testing.T, worker net.Conn, socket string) {
@@ -193,6 +207,7 @@ func (w *wiretap) readAnswer(in *bufio.Reader, request tappedRequest) error {
 			statuses[result.Token] = result.Status
 		}
 		if item.Token != "" {
+			item.prefetched = request.prefetches()
 			w.delivered(item, request.URL.Query().Get("session"))
 		}
 	}
@@ -208,6 +223,7 @@ type tappedItem struct {
 	Attempt, Snoozes   int
 	Results            []api.SettleResult
 	SettleFailed       []api.SettleResult `json:"settle_failed"`
+	prefetched         bool
 }
 
 // tappedItems decodes an answer as far as it is complete.
@@ -240,6 +256,9 @@ func (w *wiretap) delivered(item tappedItem, session string) {
 	d := &tappedDelivery{queue: item.Queue, seq: item.Seq, round: item.Attempt + item.Snoozes, session: session, seen: time.Now()}
 	d.id, d.enqueued = item.ID, item.EnqueuedAt
 	d.revoked, d.orphaned = w.revokedTokens[item.Token], w.endedSessions[session]
+	if item.prefetched {
+		w.prefetched++
+	}
 	w.byToken[item.Token] = d
 	w.byJob[job] = append(w.byJob[job], d)
 }
@@ -251,6 +270,8 @@ func (w *wiretap) settled(request tappedRequest, statusOf func(token string) api
 		d, status := w.byToken[s.Token], statusOf(s.Token)
 		switch {
 		case d == nil:
+		case s.Result == api.Unstarted && status == api.StatusOK:
+			w.givenBack++
 		case s.Result == api.Ack:
 			d.acks = append(d.acks, status)
 			if d.confirmed.IsZero() && (status == api.StatusOK || status == api.StatusAlreadySettled) {

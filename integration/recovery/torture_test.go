@@ -36,7 +36,7 @@ queues:
 capsules:
   - {name: main, queues: [%sordered, fair, plain], concurrency: 100}
 `
-	// Every fourth seed uses plain fair shares, without schedules and events.
+	// Every fourth seed uses plain fair shares, without schedules and events. The other even seeds use torturePrefetchFile.
 	torturePlain    = "fair_share: true"
 	tortureIsolated = "fair_share: {by: time}, timeout: 20s, history: 1h, limits: {in_flight: 16, headroom: 1, rate: 500/s}"
 
@@ -67,6 +67,9 @@ type torture struct {
 	ledger  jobAccounts
 	// feeds accounts for schedules and events. It is nil if the run has neither.
 	feeds *feedAccounts
+
+	binary     string // the agent under test
+	prefetches bool   // the workers ask to
 
 	// publishing is read-locked during each publish and cancellation, so that a backup can be complete.
 	publishing sync.RWMutex
@@ -106,12 +109,19 @@ func TestTorture(t *testing.T) {
 	order := r.random.Perm(len(tortureFaults))
 	for i := range faults {
 		fault := tortureFaults[order[i%len(order)]]
+		if r.prefetches {
+			r.drawVersions(r.binary)
+			r.awaitPrefetchedJobs(i)
+		}
 		t.Logf("%s %s", time.Now().Format(time.TimeOnly), fault.name)
 		fault.inject(r)
 		r.waitUpTo(time.Second)
 	}
 	r.cluster.AwaitHealthy()
 	r.awaitEveryOperation()
+	if r.prefetches {
+		r.awaitJobsGivenBack(faults)
+	}
 	backup := r.backUp()
 	stop()
 	publishers.Wait()
@@ -134,7 +144,9 @@ func startTorture(t *testing.T) *torture {
 		t.Fatal(err)
 	}
 	yaml := fmt.Sprintf(tortureFile, extra, "", "")
-	if extra != torturePlain {
+	if r.binary, r.prefetches = binary, harness.Seed()%4 == 2; r.prefetches {
+		yaml, binary = torturePrefetchFile, harness.Fairlead
+	} else if extra != torturePlain {
 		r.feeds = new(feedAccounts)
 		yaml = fmt.Sprintf(tortureFile, extra, tortureFeedQueues, tickQueue+", "+strings.Join(tortureSubscribers, ", ")+", ")
 	}
@@ -157,8 +169,16 @@ func (r *torture) startFleet(file harness.Settings) {
 		r.clients = append(r.clients, c)
 		r.admins = append(r.admins, admin)
 		r.tapped = append(r.tapped, tapped)
-		r.workers = append(r.workers, harness.StartClientWorker(t, tapped, "../..", language, r.log))
+		r.workers = append(r.workers, r.startWorker(len(r.workers)))
 	}
+}
+
+func (r *torture) startWorker(i int) *harness.Process {
+	var env []string
+	if r.prefetches {
+		env = []string{"PREFETCH=1"}
+	}
+	return harness.StartClientWorker(r.t, r.tapped[i], "../..", harness.ClientLanguages[i], r.log, env...)
 }
 
 // probe has every queue accept one more job at every agent.

@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -14,8 +15,8 @@ import (
 var ClientLanguages = []string{"go", "python", "node"}
 
 // StartClientWorker runs testdata/worker beside an agent, with one language's client from a source tree.
-// The worker appends the id of each job that succeeds to the file log.
-func StartClientWorker(t *testing.T, a *Agent, tree, language, log string) *Process {
+// The worker appends the id of each job that succeeds to the file log. With PREFETCH=1 in env, it asks to prefetch.
+func StartClientWorker(t *testing.T, a *Agent, tree, language, log string, env ...string) *Process {
 	t.Helper()
 	tree, err := filepath.Abs(tree)
 	if err != nil {
@@ -33,7 +34,7 @@ func StartClientWorker(t *testing.T, a *Agent, tree, language, log string) *Proc
 	if cmd.Err != nil {
 		SkipUnlessCI(t, cmd.Err.Error())
 	}
-	return Start(t, language+" worker", cmd, append(a.Env(), "PYTHONPATH="+filepath.Join(tree, "clients/python"))...)
+	return Start(t, language+" worker", cmd, slices.Concat(a.Env(), env, []string{"PYTHONPATH=" + filepath.Join(tree, "clients/python")})...)
 }
 
 // goWorkers maps source trees to built workers. It is guarded by building, so that parallel tests do not build a worker twice.
@@ -55,6 +56,9 @@ func buildGoWorker(t *testing.T, tree string) string {
 	}
 	binary := filepath.Join(filepath.Dir(Fairlead), fmt.Sprint("worker", len(goWorkers)))
 	args := []string{"build", "-C", tree, "-o", binary, filepath.Join(source, "main.go")}
+	if _, err := os.Stat(filepath.Join(tree, "client/prefetch.go")); err == nil {
+		args = append(args, filepath.Join(source, "prefetch.go"))
+	}
 	// A file named on the command line takes its imports from the module of the working directory.
 	if out, err := exec.Command("go", args...).CombinedOutput(); err != nil {
 		t.Fatalf("building the Go worker: %v\n%s", err, out)

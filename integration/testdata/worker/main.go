@@ -15,6 +15,8 @@ import (
 	"github.com/fairlead/fairlead/client"
 )
 
+var options []client.Option
+
 func main() {
 	succeeded, err := os.OpenFile(os.Args[1], os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o600)
 	if err != nil {
@@ -36,5 +38,5 @@ func main() {
 		}
 		_, err := fmt.Fprintln(succeeded, id)
 		return err
-	}))
+	}, options...))
 }

@@ -15,4 +15,4 @@ await work('main', async (message) => {
   if (kind === 'snoozes' && first) throw new Snooze('500ms');
   if (kind === 'throttled' && first) throw new Snooze('100ms', 'a 429', { scope: 'key' });
   writeSync(succeeded, `${id}\n`);
-}, { concurrency: 8 });
+}, { concurrency: 8, ...(process.env.PREFETCH && { prefetch: 3 }) });

@@ -23,4 +23,4 @@ def handle(message):
 
 
 if __name__ == "__main__":
-    run(Worker("main", handle, concurrency=8))
+    run(Worker("main", handle, concurrency=8, **({"prefetch": 3} if os.environ.get("PREFETCH") else {})))
