@@ -20,6 +20,7 @@ import (
 // prefetchFleet is one agent whose writes take 7 ms, and Go workers whose jobs take about 10 ms.
 type prefetchFleet struct {
 	*harness.Agent
+	link     *harness.Link
 	hangs    atomic.Bool // the jobs of the tenant "busy" last until their worker stops
 	finished atomic.Int64
 
@@ -33,7 +34,7 @@ func startPrefetchFleet(t *testing.T, settings, capsules string) *prefetchFleet 
 	yaml := "defaults: {preset: recommended, storage: {size: 256MiB}}\nqueues: [{name: q, " + settings + "}]\n" + capsules
 	a := harness.StartAgent(t, harness.Settings{NATS: link.URL, YAML: yaml})
 	link.Change(harness.LinkState{Delay: 3500 * time.Microsecond})
-	return &prefetchFleet{Agent: a, starts: map[uint64]time.Time{}}
+	return &prefetchFleet{Agent: a, link: link, starts: map[uint64]time.Time{}}
 }
 
 func (f *prefetchFleet) flood(jobs int, fields string) {
@@ -102,6 +103,20 @@ func TestPrefetchGivesABusyTenantMoreWork(t *testing.T) {
 			finished[i] = f.finished.Load() - before
 		})
 	}
+}
+
+func TestAWorkerWithWaitingJobsPullsInBatches(t *testing.T) {
+	harness.Virtually(t, func(t *testing.T) {
+		f := startPrefetchFleet(t, "", "")
+		f.flood(1500, "")
+		f.work(1, 8, client.Prefetch(3))
+		time.Sleep(500 * time.Millisecond)
+		jobs, takes := f.finished.Load(), f.Capsule("q").Takes
+		time.Sleep(time.Second)
+		if jobs, takes = f.finished.Load()-jobs, f.Capsule("q").Takes-takes; jobs < 700 || jobs < 6*int64(takes) {
+			t.Errorf("%d jobs in %d takes, want 700 jobs or more, and six for each take", jobs, takes)
+		}
+	})
 }
 
 func TestAQuietJobStartsWhenPrefetchedJobsBeginToHang(t *testing.T) {
@@ -173,7 +188,7 @@ func TestAWorkerLearnsWhyItMayNotPrefetch(t *testing.T) {
 		{settings: "single_active_consumer: true", says: "single active consumer"},
 		{settings: "retry: {max_attempts: 2}", says: "fewer than three attempts"},
 		{capsules: "capsules: [{name: q, queues: [q], concurrency: 100}]", says: "a fixed concurrency"},
-		{handlers: 3, says: "fewer than four handlers"},
+		{handlers: 3, says: "too few handlers"},
 	} {
 		harness.RunVirtually(t, c.settings+c.says, func(t *testing.T) {
 			f, handlers := startPrefetchFleet(t, c.settings, c.capsules), 8
@@ -186,6 +201,20 @@ func TestAWorkerLearnsWhyItMayNotPrefetch(t *testing.T) {
 			time.Sleep(500 * time.Millisecond)
 			harness.WantText(t, f.MustRun("workers", "-o", "table"), c.says)
 			harness.WantText(t, f.MustRun("workers", "-o", "json"), fmt.Sprintf(`"slots": %d,`, handlers))
+		})
+	}
+}
+
+func TestASmallWorkerKeepsAHandlerOnlyIfWritesAreSlow(t *testing.T) {
+	for delay, want := range map[time.Duration]api.Prefetch{200 * time.Microsecond: api.NoPrefetchFewHandlers, 3500 * time.Microsecond: api.PrefetchKeepOne} {
+		harness.RunVirtually(t, delay.String(), func(t *testing.T) {
+			f := startPrefetchFleet(t, "", "")
+			f.link.Change(harness.LinkState{Delay: delay})
+			f.Publish("q", "x", api.HeaderKey, "quiet")
+			f.flood(500, "")
+			f.work(1, 4, client.Prefetch(3))
+			time.Sleep(500 * time.Millisecond)
+			harness.WantText(t, f.MustRun("workers", "-o", "json"), fmt.Sprintf(`"prefetch": %q`, want))
 		})
 	}
 }
