@@ -15,6 +15,10 @@ const (
 	timeLimitShares  = 20
 	// prefetchPause is how long the worker prefetches nothing after such a wait, or after a job with a lock.
 	prefetchPause = time.Second
+	// While jobs wait, no handler needs the next pull at once. It is deferred until it can ask for one part in batchShares of
+	// the allowance, or for as many jobs as wait. Results wait up to batchWait to travel with it.
+	batchShares = 3
+	batchWait   = 20 * time.Millisecond
 )
 
 // Prefetch lets the worker hold up to n further jobs for each handler, so that a free handler need not wait for the agent.
@@ -73,6 +77,14 @@ func (w *worker) allowance(now time.Time) int {
 	return len(b.ends)
 }
 
+// batching returns the least number of jobs that a pull asks for, and how long a result waits for such a pull.
+func (w *worker) batching(allowance int) (least int, wait time.Duration) {
+	if least = min(len(w.buffer.waiting), allowance/batchShares, w.maxPerPull); least > 1 {
+		return least, batchWait
+	}
+	return 1, linger
+}
+
 // hold lets new jobs wait for a handler, and starts those that need not.
 func (w *worker) hold(jobs []*job, now time.Time) {
 	b := &w.buffer
@@ -120,6 +132,11 @@ func (w *worker) startWaiting(now time.Time) (next time.Time) {
 			break
 		}
 		j := b.waiting[i]
+		if j.prefetched && now.After(j.giveBackAt) { // the process has stood still, and the job may be another worker's by now
+			w.giveBack(j)
+			b.pausedUntil = now.Add(prefetchPause)
+			continue
+		}
 		b.waiting = slices.Delete(b.waiting, i, i+1)
 		w.markRunning(j)
 		w.start([]*job{j})

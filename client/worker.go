@@ -252,6 +252,7 @@ func (w *worker) step(pulls, ctx context.Context, now time.Time) time.Duration {
 		due(at)
 	}
 	allowance, waiting := w.allowance(now), len(w.buffer.waiting)
+	least, resultWait := w.batching(allowance)
 	lingerUntil := w.lastStart.Add(linger) // handlers that still run by then are not about to finish
 	if w.running == 0 {
 		lingerUntil = now
@@ -260,13 +261,13 @@ func (w *worker) step(pulls, ctx context.Context, now time.Time) time.Duration {
 		free := min(w.concurrency+allowance-w.running-waiting, w.remaining) - w.requested
 		another := free >= max(w.maxPerPull, minPull) && w.pullsInFlight < maxPulls && !w.untilEmpty
 		inSequence := w.pullsInFlight == 0 || w.mayOverlap(free)
-		if free <= 0 || !another && (!inSequence || !due(lingerUntil)) {
+		if free < least || !another && (!inSequence || !due(lingerUntil)) {
 			break
 		}
 		// The large pulls of a large worker are open together even without a backlog, so they are not numbered.
 		w.pull(pulls, min(free, w.maxPerPull), max(allowance, waiting), !w.untilEmpty && (w.pullsInFlight == 0 || !another))
 	}
-	for w.maySendResults() && (w.stopping && w.running == 0 || due(w.pendingSince.Add(linger))) {
+	for w.maySendResults() && (w.stopping && w.running == 0 || due(w.pendingSince.Add(resultWait))) {
 		w.sendResults(ctx)
 	}
 	if len(w.held) > 0 && due(w.extendAt) {

@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/internal/testkit/expect"
@@ -32,6 +33,7 @@ func TestPrefetch(t *testing.T) {
 		{"no invitation to prefetch", noInvitationToPrefetch},
 		{"a stop gives prefetched jobs back", stopGivesJobsBack},
 		{"a lost session's prefetched jobs are forgotten", lostSessionsJobsAreForgotten},
+		{"no prefetched job starts after a freeze", noJobStartsAfterAFreeze},
 	}
 	for _, c := range longtest.Size(cases[:1], cases) {
 		for _, p := range append(slices.Clone(programs), pool) {
@@ -126,6 +128,18 @@ func stopGivesJobsBack(s *script) {
 	s.wantUnstarted(sixJobs...)
 	s.worker.await(1, "stopped")
 	expect.Equal(s.T, "the started jobs", s.started(0), "")
+}
+
+func noJobStartsAfterAFreeze(s *script) {
+	s.warmUp(api.PrefetchAll).answer <- pullAnswer{jobs: sixJobs, keys: "aaaaaa", prefetch: api.PrefetchAll}
+	s.started(4)
+	_ = s.worker.cmd.Process.Signal(syscall.SIGSTOP)
+	time.Sleep(300 * time.Millisecond) // longer than a job may wait
+	for _, job := range sixJobs {
+		s.end(job)
+	}
+	_ = s.worker.cmd.Process.Signal(syscall.SIGCONT)
+	s.wantUnstarted(5, 6)
 }
 
 func lostSessionsJobsAreForgotten(s *script) {

@@ -16,6 +16,7 @@ const WINDOW = 100; // ms within which a worker must have finished as many jobs 
 const PATIENCE = 200;
 const TIME_LIMIT_SHARES = 20;
 const PAUSE = 1000; // ms in which the worker prefetches nothing after such a wait, or after a job with a lock
+const BATCH_SHARES = 3; // while jobs wait, a pull is deferred until it can ask for one part in so many of the allowance
 
 class PrefetchBuffer {
   /** @type {Waiting[]} the oldest first */
@@ -71,6 +72,12 @@ class PrefetchBuffer {
     while (this.#ends.length > 0 && now - this.#ends[0] > WINDOW) this.#ends.shift();
     return this.#invited && this.#ends.length >= this.#concurrency && now >= this.#pausedUntil ? this.#ends.length : 0;
   }
+
+  /**
+   * Returns the least number of jobs that a pull asks for.
+   * @type {(allowance: number) => number}
+   */
+  least(allowance) { return Math.min(this.size, Math.floor(allowance / BATCH_SHARES)); }
 
   /** @type {(job: Job) => void} */
   noteStart({ delivery: { key } }) { this.#running.set(key, this.#runningOf(key) + 1); }

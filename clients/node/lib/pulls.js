@@ -23,14 +23,14 @@ class Pulls {
   get count() { return this.#open.length; }
 
   /**
-   * Opens a pull for the free slots that no open pull covers, if one is due.
-   * @type {(session: string, free: number) => Pull | undefined}
+   * Opens a pull for the free slots that no open pull covers, if one is due, and can ask for the least number of jobs.
+   * @type {(session: string, free: number, least: number) => Pull | undefined}
    */
-  open(session, free) {
+  open(session, free, least) {
     if (this.count > 0 && (this.invited !== session || this.count === MAX_PULLS)) return undefined;
     const requested = this.#open.reduce((sum, pull) => sum + pull.size, 0);
     const size = Math.min(free - requested, MAX_SIZE);
-    if (size <= requested / OVERLAP_SHARES) return undefined;
+    if (size <= requested / OVERLAP_SHARES || free - requested < least) return undefined;
     const pull = { number: ++this.#number, size, revoked: new Map() };
     this.#open.push(pull);
     return pull;

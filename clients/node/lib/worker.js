@@ -38,6 +38,7 @@ class Worker {
   started = 0; // how many it has reported so far, which is the position of the first of those
   warned = new Set(); // codes
   ended = new Set(); // jobs to be settled
+  endedSince = 0; // when the oldest of their handlers has ended
   extended = new Set(); // jobs to be extended
   session = undefined; // its id, while the agent is there
   earlier = new Set(); // jobs whose handlers an earlier session has started, and that still run
@@ -95,6 +96,7 @@ class Worker {
     this.buffer?.noteEnd(job, performance.now());
     this.earlier.delete(job);
     this.watchdog.abandoned.delete(job);
+    if (this.ended.size === 0) this.endedSince = performance.now();
     if (job.cutOff) this.settled(job, 'expired');
     else this.ended.add(job);
     this.later();
@@ -152,9 +154,11 @@ class Worker {
       this.turn = undefined;
       const allowance = this.buffer?.allowance(performance.now()) ?? 0;
       const free = this.credit + allowance - (this.buffer?.size ?? 0);
-      const pull = this.session && !this.stopped && this.unstarted.length === 0 && this.pulls.open(this.session, free);
+      const least = this.buffer?.least(allowance) ?? 0;
+      const pull = this.session && !this.stopped && this.unstarted.length === 0 && this.pulls.open(this.session, free, least);
       if (this.buffer) this.startWaiting(); // after that decision, or a busy worker would always have unstarted jobs and never pull
-      if (this.unstarted.length > 0 && !this.over.signal.aborted) {
+      const awaitsPull = !pull && least > 1 && this.ended.size > 0 && performance.now() < this.endedSince + LINGER;
+      if ((this.unstarted.length > 0 || awaitsPull) && !this.over.signal.aborted) {
         this.later(); // acks in shared memory wake nobody
       } else {
         clearTimeout(this.linger);
@@ -164,7 +168,7 @@ class Worker {
       // Apart: an extension must not wait for what NATS has to confirm.
       const extension = (job) => ({ token: job.token, result: 'extend', lease: this.lease, progress: job.progress });
       if (this.session && this.extended.size > 0 && !this.blocked) this.settle(first(this.extended, extension));
-      if (this.session && this.ended.size > 0) this.settle(first(this.ended, (job) => job.settlement));
+      if (this.session && this.ended.size > 0 && !awaitsPull) this.settle(first(this.ended, (job) => job.settlement));
       const { abandoned, probedAt } = this.watchdog;
       if (this.stopped && this.pulls.count === 0 && this.running === abandoned.size && probedAt === Infinity) {
         if (this.held.size === abandoned.size) this.finish();

@@ -20,6 +20,12 @@ LIMIT_SHARES = 20
 PAUSE = 1.0
 """Seconds for which a worker prefetches nothing after such a wait, or after a job with a lock."""
 
+BATCH_SHARES = 3
+"""While jobs wait, a pull is deferred until it can ask for one part in so many of the allowance, or for as many jobs as wait."""
+
+BATCH_WAIT = 0.02
+"""Seconds that an ack waits to travel with such a pull."""
+
 ALL, KEEP_ONE = b"all", b"keep_one"
 """The agent's invitations."""
 

@@ -18,7 +18,7 @@ from .errors import FairleadError, spelled
 from .held import Delivery, Held, Settings
 from .messages import frames
 from .pause import Pause
-from .prefetch import WINDOW
+from .prefetch import BATCH_WAIT, WINDOW
 from .settling import LINGER, LIST, Settlement, encode
 
 log = logging.getLogger("fairlead_client")
@@ -49,6 +49,7 @@ class Demand(NamedTuple):
     taken: int  #: slots that are in use outside the session
     running: int  #: handlers
     extra: int = 0  #: slots to declare for jobs that wait for a handler
+    least: int = 0  #: a pull for fewer jobs is deferred
 
 
 class Holder(Protocol):
@@ -138,10 +139,11 @@ class Puller:
         plain = settlement["result"] == "ack" and not held.revoked and len(settlement.get("output", "")) <= MAX_CARRIED_OUTPUT
         if not plain or not self._invited or held.delivery["queue"] != self._queue or self._stop.is_set():
             return False
-        if not self._pending:
-            self._pending_since = time.monotonic()
         self._pending.append((held, settlement))
-        self._changed.notify_all()
+        if len(self._pending) == 1:
+            self._pending_since = time.monotonic()
+        if len(self._pending) == 1 or not self._settings.prefetch or self._next_size(self._engine.demand()):
+            self._changed.notify_all()
         return True
 
     def revoke_early(self, token: str, reason: str) -> None:
@@ -170,7 +172,7 @@ class Puller:
                     if wait <= 0:
                         return self._add(size, demand)
                     self._changed.wait(wait)
-                elif self._pending and (wait := self._pending_since + CARRY_WAIT - now) > 0:
+                elif self._pending and (wait := self._pending_since + (BATCH_WAIT if demand.least > 1 else CARRY_WAIT) - now) > 0:
                     self._changed.wait(wait)
                 else:
                     self._settle_pending()
@@ -189,7 +191,7 @@ class Puller:
         requested = sum(pull.size for pull in self._open)
         carried = sum(len(pull.results) for pull in self._open) + min(len(self._pending), LIST)
         free = demand.free + carried - requested
-        return min(free, MAX_PULL) if free > requested // OVERLAP_SHARES else 0
+        return min(free, MAX_PULL) if free > requested // OVERLAP_SHARES and free >= demand.least else 0
 
     def _add(self, size: int, demand: Demand) -> Pull:
         connection = self._idle_connections.pop() if self._idle_connections else Connection(self._settings.path)

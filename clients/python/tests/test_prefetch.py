@@ -157,6 +157,15 @@ class TestAllowance(Rules):
         self.wait(0.002)
         self.assertEqual(self.demand()[1], 4)
 
+    def test_while_jobs_wait_a_pull_asks_for_a_third_of_it_or_for_as_many_as_wait(self):
+        self.finish(12)
+        self.deliver(*"abcdef")
+        self.assertEqual(self.engine.demand().least, 2)
+        self.deliver(*"ghijkl")
+        self.assertEqual(self.engine._puller._next_size(self.engine.demand()), 4)
+        self.deliver("m")
+        self.assertEqual(self.engine._puller._next_size(self.engine.demand()), 0)
+
     def test_a_job_with_a_lock_pauses_it(self):
         self.deliver(self.job("a", lock="account"))
         self.end("a")

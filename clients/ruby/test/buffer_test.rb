@@ -68,6 +68,21 @@ class BufferTest < Minitest::Test
     assert_equal [0, 0, 0, 4, 5, 6, 7, 8, 8, 8], (Array.new(10) { run_quick_jobs(1) && @state.allowance })
   end
 
+  def test_while_jobs_wait_a_pull_asks_for_a_third_of_the_allowance_or_for_as_many_as_wait
+    deliver([*1..6])
+
+    assert_equal [2, 1, 0], ([12, 3, 0].map { |allowance| @buffer.least(allowance) })
+    assert_equal [nil, 2], ([1, 2].map { |free| @state.pulls.wanted("s1", free, 2) })
+  end
+
+  def test_an_overdue_job_does_not_start_even_if_the_alarm_is_late
+    deliver([*1..5])
+    Thread.current[:fake_time] += 0.3
+    finish(1)
+
+    assert_equal [[1, 2, 3, 4], [5]], [started, given_back]
+  end
+
   def test_an_end_counts_for_100_ms
     run_quick_jobs(2)
     pass(0.05)

@@ -12,6 +12,8 @@ module Fairlead
       INVITATIONS = %w[all keep_one].freeze
       PATIENCE = 0.2 # seconds after which a waiting job goes back
       TIME_LIMIT_SHARES = 20 # it also goes back after one part in so many of its time limit
+      BATCH_SHARES = 3 # while jobs wait, a pull is deferred until it can ask for one part in so many of the allowance
+      BATCH_WAIT = 0.02 # seconds that an ack waits to travel with such a pull
 
       # +job+ is the Held, and +frame+ has its metadata and its payload. +received+ is a Unix time, and +due+ is when it goes back.
       # A job is +prefetched+ if its pull has declared more slots than the worker has handlers.
@@ -54,6 +56,9 @@ module Fairlead
       # How many slots a pull declares beside the handlers.
       def extra_slots(allowance) = [allowance, @waiting.size].max
 
+      # The least number of jobs that a pull asks for.
+      def least(allowance) = [allowance / BATCH_SHARES, @waiting.size].min
+
       # Notes the header Fairlead-Prefetch of a response, or nil.
       def note_invitation(invitation, session)
         return unless session == @state.session
@@ -73,6 +78,7 @@ module Fairlead
         @allowance.pause(now) if pull.jobs.any? { |delivery, _| delivery["lock"] } # such a job holds its lock while it waits
         return start(entries.each { |one| occupy(one.job) }) unless prefetched || pull.session == @invited_in # no other job can go back
 
+        give_back_overdue if @alarm_at <= now
         entries.each { |one| admit(one, pull) }
         advance
         give_back_if { |one| one.job.session != @state.session } unless pull.session == @state.session
@@ -84,6 +90,7 @@ module Fairlead
         @busy -= 1
         count(@running, job.key, -1)
         @allowance.note_end(Duration.now) unless settlement[:result] == UNSTARTED
+        give_back_overdue if @alarm_at <= Duration.now # after a freeze, this can come before the alarm
         advance
       end
 

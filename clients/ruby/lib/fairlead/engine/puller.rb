@@ -51,9 +51,9 @@ module Fairlead
       # Returns the next pull once it is due, or nil at the stop.
       def await_pull
         loop do
-          @state.await { @state.stopping? || @pulls.pending? || wanted }
+          wait = @state.await { carry_wait if @state.stopping? || @pulls.pending? || wanted }
           linger
-          pull = @state.await(CARRY_WAIT) { @state.stopping? || open_pull }
+          pull = @state.await(wait || 0) { @state.stopping? || open_pull }
           return pull if pull.is_a?(Pulls::Pull)
 
           stopping = @state.stopping? # read first, because no ack is added after the stop
@@ -62,14 +62,18 @@ module Fairlead
         end
       end
 
+      def carry_wait = least(@state.allowance) > 1 ? Buffer::BATCH_WAIT : CARRY_WAIT
+
       # Waits for handlers that are about to end, so that many quick jobs cost one request.
       def linger
         @state.await(@linger_until - Duration.now) { !@pulls.invited || @state.held.each_value.none?(&:running) }
       end
 
       def wanted(allowance = @state.allowance)
-        @pulls.wanted(@state.session, @state.free + allowance) if @state.session && !@state.stalled
+        @pulls.wanted(@state.session, @state.free + allowance, least(allowance)) if @state.session && !@state.stalled
       end
+
+      def least(allowance) = @state.buffer&.least(allowance) || 0
 
       def open_pull
         withdraw unless @pulls.invited == @state.session

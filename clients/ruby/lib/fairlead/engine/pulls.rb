@@ -45,12 +45,12 @@ module Fairlead
       end
 
       # Returns how many jobs a new pull may ask for, or nil. Beside the +free+ slots, it counts those whose acks travel with a pull.
-      def wanted(session, free)
+      def wanted(session, free, least)
         return if count.positive? && (invited != session || count == MAX_PULLS)
 
         requested = @open.sum(&:wanted)
         free += @open.sum { |pull| pull.acks.size } + [@pending.size, Settler::MAX_LIST].min - requested
-        [free, MAX_PULL].min if free > requested / OVERLAP_SHARES
+        [free, MAX_PULL].min if free > requested / OVERLAP_SHARES && free >= least
       end
 
       def add(wanted, session, slots, extra)
