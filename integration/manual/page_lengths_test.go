@@ -20,13 +20,13 @@ const (
 	mostWordsWritten  = 78_600
 )
 
-// uncountedPages are generated, or grow with every release.
-var uncountedPages = []string{"commands-reference.md", "configuration-reference.md", "upgrading-reference.md"}
+// uncountedPages are generated.
+var uncountedPages = []string{"commands-reference.md", "configuration-reference.md"}
 
 // referencePages are looked up and not read through, so each is as long as its facts. So is any page named *-reference.md.
 var referencePages = []string{
 	"benchmarks.md", "clients.md", "go.md", "guarantees.md", "logs.md", "metrics.md", "node.md",
-	"operations.md", "protocol.md", "python.md", "replay.md", "ruby.md", "upgrading.md",
+	"operations.md", "protocol.md", "python.md", "ruby.md", "simulate.md", "upgrading.md",
 }
 
 func isReferencePage(file string) bool {

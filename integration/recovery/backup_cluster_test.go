@@ -174,7 +174,7 @@ func wantAllEnded(a *harness.Agent, waiting []harness.BatchJob, accepted, acked 
 	a.T.Logf("accepted %d, acked %d, restored to run %d, dead letters %d", len(accepted), len(acked), len(ran), len(dead))
 }
 
-// This is the recipe of docs/durability.md.
+// This is the recipe of docs/cluster.md.
 func TestGrowingToThreeServers(t *testing.T) {
 	harness.Slow(t)
 	harness.Parallel(t)
