@@ -21,7 +21,7 @@ func TestTheReferenceHasTheSameTable(t *testing.T) {
 	if len(lines) != len(table) {
 		t.Fatalf("the page has %d rows, and the code %d", len(lines), len(table))
 	}
-	yes, exempt := map[bool]string{true: "yes"}, map[Exemption]string{FromStorage: "begun", FromBudgets: "paid", FromRates: "interrupted"}
+	yes, exempt := map[bool]string{true: "yes"}, map[Exemption]string{FromStorage: "started", FromBudgets: "paid", FromRates: "interrupted"}
 	for reason := range Every.All() {
 		row, cells := reason.Row(), strings.Split(lines[reason], "|")[2:7]
 		for i := range cells {
