@@ -4,7 +4,7 @@ package version
 import "strings"
 
 // Source is the version that this source tree declares. The client packages declare the same version.
-const Source = "1.4.0"
+const Source = "1.5.0"
 
 // Of returns the version of a build, given the module version that the go command recorded. If the repository has tags,
 // the result is that version without its "v". Otherwise it is [Source] followed by "+" and the commit, or by "+devel"

@@ -40,7 +40,7 @@ from .topics import Broadcast, Subscription, broadcast, subscribe
 from .values import ANY_TENANT
 from .worker import Worker, run, run_async, work
 
-__version__ = "1.4.0"
+__version__ = "1.5.0"
 __all__ = [
     "AsyncMessage", "Attempt", "BatchResult", "FairleadError", "Job", "Message", "Published", "Reject", "RetryAfter", "Snooze", "Worker",
     "cancel", "cancel_async", "job", "job_async", "jobs", "publish", "publish_async", "publish_batch", "publish_batch_async",
