@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/integration/internal/harness"
@@ -62,6 +63,47 @@ func TestASharedRingEvictsFromItsLargestTenant(t *testing.T) {
 			})
 		}
 	}
+}
+
+func TestFailedJobsThatWaitLeaveRoomForOtherTenants(t *testing.T) {
+	for _, slots := range []int{1, 12} {
+		harness.RunVirtually(t, fmt.Sprint(slots, " slots"), func(t *testing.T) {
+			a := startJobsQueue(t, "fair_share: {storage: true}, dead_letters: {overflow: ring}, "+
+				"storage: {dead_letter_bytes: 1MiB}, limits: {max_messages: 40, overflow: ring}").At(1)
+			app := a.App("main")
+			for range 100 {
+				a.Batch("jobs", harness.BatchJobs(min(slots, 4), strings.Repeat("x", 30_000), harness.BatchJob{Key: "busy"})...)
+				for _, d := range app.Pull(slots, 0) {
+					a.SettleOne(d, api.Settlement{Result: api.Reject})
+				}
+				time.Sleep(500 * time.Millisecond)
+			}
+			harness.Equal(t, "the status names the tenant", a.HasWarning("tenant busy", "cannot evict", "starts no new job"), true)
+			for range 3 {
+				a.Publish("jobs", "x", api.HeaderKey, "quiet")
+			}
+			for _, d := range app.Take(3, 1) {
+				harness.Equal(t, "the tenant that runs", d.Key, "quiet")
+			}
+			a.MustRun("dead", "purge", "jobs", "--yes")
+			harness.Equal(t, "after a purge, the tenant that runs", app.Take(1, 1)[0].Key, "busy")
+		})
+	}
+}
+
+func TestFailuresThatBecomeDeadLettersDoNotSlowARing(t *testing.T) {
+	harness.Virtually(t, func(t *testing.T) {
+		a := startJobsQueue(t, sharedRing).At(1)
+		for range 3 {
+			a.Batch("jobs", harness.BatchJobs(10, "x", harness.BatchJob{Key: "a"})...)
+			began := time.Now()
+			for _, d := range a.App("main").Hold(10) {
+				a.SettleOne(d, api.Settlement{Result: api.Reject})
+			}
+			harness.Equal(t, "ten jobs start at once", time.Since(began) < 500*time.Millisecond, true)
+			time.Sleep(100 * time.Millisecond)
+		}
+	})
 }
 
 func TestABatchOfSeveralTenantsFillsASharedRingEvenly(t *testing.T) {

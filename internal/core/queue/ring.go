@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/internal/core/jobs"
+	"github.com/fairlead/fairlead/internal/core/storage"
 )
 
 // With fair_share.storage, a ring that has reached max_messages makes room at the expense of its largest tenant, the lowest
@@ -174,4 +176,24 @@ func (p *ringPlan) add(job Address) bool {
 	victim.size--
 	victim.evicted++
 	return true
+}
+
+// SetFailedJobsWait tells the queue whether failed jobs stay in it, because their dead letters cannot be stored.
+func (q *Queue) SetFailedJobsWait(wait bool) { q.storage.failedWait = wait }
+
+// ringPressure returns the pressure of the tenant's failed jobs that stay in a ring. They cannot be evicted, so if they filled
+// the ring, every other tenant's publish would be refused. t may be nil.
+func (q *Queue) ringPressure(t *tenant) storage.Pressure {
+	if t == nil || !q.storage.failedWait || !storage.HoldsWholeRing(&q.def) {
+		return 0
+	}
+	own, all := t.sum(countFailed), countFailed(&q.jobs.Counts)
+	pressureWith := func(running int) storage.Pressure {
+		ring := storage.Store{Used: api.Amount{Count: int64(all + running)}, Limit: api.Amount{Count: q.def.Limits.MaxMessages}}
+		return ring.PressureUnlessSmall(api.Amount{Count: int64(own + running)})
+	}
+	if pressureWith(0) < storage.AtShare {
+		return 0
+	}
+	return pressureWith(t.inFlight()) // its running jobs will probably fail too
 }
