@@ -21,14 +21,14 @@ const commandName = "nats-server"
 
 // signaller sends signals to the NATS servers among the machine's processes.
 type signaller struct {
-	programs  []string // the names that this binary may have
+	programs  []string // the names that this binary has, beside any with "fairlead" in it
 	processes func() (map[int][]string, error)
 	kill      func(pid int, signal syscall.Signal) error
 }
 
 func newSignaller() signaller {
 	executable, _ := os.Executable() // the other names remain
-	return signaller{[]string{"fairlead", filepath.Base(os.Args[0]), filepath.Base(executable)}, listProcesses, syscall.Kill}
+	return signaller{[]string{filepath.Base(os.Args[0]), filepath.Base(executable)}, listProcesses, syscall.Kill}
 }
 
 // isServer reports whether a process with these arguments is a built-in or a stock server.
@@ -38,7 +38,7 @@ func (s signaller) isServer(args []string) bool {
 	}
 	name := filepath.Base(args[0])
 	if len(args) > 1 && !strings.HasPrefix(args[1], "-") { // a stock server has no commands
-		return args[1] == commandName && slices.Contains(s.programs, name)
+		return args[1] == commandName && (strings.Contains(name, "fairlead") || slices.Contains(s.programs, name))
 	}
 	return strings.Contains(name, commandName)
 }

@@ -29,6 +29,7 @@ func TestASignalReachesOnlyServers(t *testing.T) {
 		request, want string
 	}{
 		{builtIn, "reload", "[10 hangup] <nil>"},
+		{map[int]string{base + 10: "/opt/fairlead-1.5.0 nats-server"}, "reload", "[10 hangup] <nil>"},
 		{stock, "term", "[20 terminated] <nil>"},
 		{nil, "reload", "[] no nats-server processes running"},
 		{both, "reload", "[] multiple nats-server processes running: [50000010 50000020]"},
@@ -43,7 +44,7 @@ func TestASignalReachesOnlyServers(t *testing.T) {
 	} {
 		var sent []any
 		err := signaller{
-			programs: []string{"fairlead", "renamed"},
+			programs: []string{"renamed"},
 			processes: func() (map[int][]string, error) {
 				all := map[int][]string{}
 				for _, lines := range []map[int]string{others, x.servers} {
