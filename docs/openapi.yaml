@@ -84,6 +84,7 @@ paths:
         - {name: size, in: query, description: "the bytes of the payload", schema: {type: integer, format: int64, minimum: 0, default: 0}}
         - {name: ahead, in: query, description: "how many of this tenant's messages will be published to the queue first", schema: {type: integer, format: int64, minimum: 0, default: 0}}
         - {name: ahead_bytes, in: query, description: "the bytes of their payloads", schema: {type: integer, format: int64, minimum: 0, default: 0}}
+        - {name: ahead_other_levels, in: query, description: "how many of those messages have another priority", schema: {type: integer, format: int64, minimum: 0, default: 0}}
         - {name: others, in: query, description: "how many of other tenants' messages will be published to the queue first", schema: {type: integer, format: int64, minimum: 0, default: 0}}
         - {name: others_bytes, in: query, description: "the bytes of their payloads", schema: {type: integer, format: int64, minimum: 0, default: 0}}
         - {$ref: "#/components/parameters/Priority"}

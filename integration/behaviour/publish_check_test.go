@@ -142,6 +142,14 @@ func TestACheckAcceptsWhatItCannotKnowToFail(t *testing.T) {
 	}
 }
 
+func TestACheckCountsEachLevelOfATenantSeparately(t *testing.T) {
+	harness.Virtually(t, func(t *testing.T) {
+		a := startJobsQueue(t, "priority_levels: 3, fair_share: true, limits: {max_messages_per_key: 2}").At(1)
+		harness.Equal(t, "behind two of its level", checkPublish(a, "ahead=3&ahead_other_levels=1"), "queue_full max_messages_per_key")
+		harness.Equal(t, "behind one of its level", checkPublish(a, "ahead=3&ahead_other_levels=2"), "new")
+	})
+}
+
 func TestFinishedJobsDoNotFailACheck(t *testing.T) {
 	harness.Virtually(t, func(t *testing.T) {
 		a := startJobsQueue(t, "limits: {max_messages: 3}").At(1)

@@ -23,9 +23,11 @@ const checkCleanups = 2
 // Prospect is a job that a publisher intends to publish. Its Data is empty.
 type Prospect struct {
 	Publication
-	Size       int             // of the payload, in bytes
-	Pending    storage.Pending // its bytes are those of payloads
-	UnknownKey bool            // the tenant is in the payload
+	Size    int             // of the payload, in bytes
+	Pending storage.Pending // its bytes are those of payloads
+	// OtherLevels is how many of the tenant's pending jobs have another priority, and so a max_messages_per_key of their own.
+	OtherLevels int64
+	UnknownKey  bool // the tenant is in the payload
 }
 
 // Check returns the error that a publish of p would get once the pending jobs are stored, or else whether it would be a
@@ -164,7 +166,7 @@ func (j *publishOp) checkRoom(ctx context.Context, m *nats.Msg, p *Prospect) err
 		}
 	}
 	switch {
-	case filter != "" && int64(info.State.Subjects[filter])+pending.Own.Count >= limits.MaxMessagesPerKey:
+	case filter != "" && int64(info.State.Subjects[filter])+max(pending.Own.Count-p.OtherLevels, 0) >= limits.MaxMessagesPerKey:
 		return full(wire.FullKey)
 	case store.Free().Count == 0:
 		return full(wire.FullMessages)

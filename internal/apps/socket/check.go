@@ -20,6 +20,7 @@ func (x *exchange) handleCheck() (any, error) {
 		return api.Amount{Count: number(name, math.MaxInt32), Bytes: number(name+"_bytes", maxBytes)}
 	}
 	size, pending := number("size", math.MaxInt), storage.Pending{Own: amount("ahead"), Others: amount("others")}
+	otherLevels := number("ahead_other_levels", math.MaxInt32)
 	if x.query.err != nil {
 		return nil, x.query.err
 	}
@@ -42,7 +43,7 @@ func (x *exchange) handleCheck() (any, error) {
 		all := pending.All()
 		x.Book.PredictPublish(token, &d.Publication, api.Amount{Count: all.Count + 1, Bytes: all.Bytes + size})
 	}
-	prospect := broker.Prospect{Publication: d.Publication, Size: int(size), Pending: pending, UnknownKey: keyInPayload}
+	prospect := broker.Prospect{Publication: d.Publication, Size: int(size), Pending: pending, OtherLevels: otherLevels, UnknownKey: keyInPayload}
 	duplicate, err := x.Agent.CheckPublish(x.r.Context(), x.queue.Name, prospect)
 	return api.Checked{Duplicate: duplicate}, err
 }

@@ -40,7 +40,7 @@ var (
 // routes lists every endpoint of the API.
 var routes = []route{
 	{method: "POST", path: "/v1/queues/{}/messages", faces: onApp, hasBody: true, serve: (*exchange).handlePublish},
-	{method: "POST", path: "/v1/queues/{}/check", faces: onApp, params: []string{"size", "ahead", "ahead_bytes", "others", "others_bytes"}, serve: (*exchange).handleCheck},
+	{method: "POST", path: "/v1/queues/{}/check", faces: onApp, params: []string{"size", "ahead", "ahead_bytes", "ahead_other_levels", "others", "others_bytes"}, serve: (*exchange).handleCheck},
 	{method: "POST", path: "/v1/queues/{}/batch", faces: onApp, hasBody: true, serve: (*exchange).handleBatch},
 	{method: "POST", path: "/v1/events/{}", faces: onApp, hasBody: true, serve: (*exchange).handleEmit},
 	{method: "POST", path: "/v1/capsules/{}/pull", faces: onApp, params: []string{"max", "wait", "lease", "session"}, hasBody: true, use: pulling, serve: (*exchange).handlePull},

@@ -147,6 +147,12 @@ class TestCheck(CommitCase):
             counts = [self.accepted(partial(task.enqueue, account=name)) for task in (mail, later()) for name in ("acme", "x" * 500)]
         self.assertEqual((counts, len(self.stored("shop-mail"))), ([3, 3, 2, 2], 10))
 
+    def test_a_tenants_limit_counts_each_priority_separately(self):
+        self.agent(mail="priority_levels: 3, fair_share: true, limits: {max_messages_per_key: 3}")
+        with transaction.atomic():
+            counts = [self.accepted(partial(mail.using(priority=priority).enqueue, account="acme")) for priority in (0, 100)]
+        self.assertEqual((counts, len(self.stored("shop-mail"))), ([3, 3], 6))
+
     def test_the_bytes_of_earlier_tasks_count(self):
         self.agent(mail="limits: {max_bytes: 1MiB, max_payload: 512KiB}")
         with transaction.atomic():

@@ -62,6 +62,7 @@ class Pending(NamedTuple):
     ahead_bytes: int
     others: int  #: those of other tenants
     others_bytes: int
+    ahead_other_levels: int  #: those of the same tenant that have another priority
 
 
 # By socket and name. It outlives the Queues, of which frameworks make one for each thread or request.

@@ -89,7 +89,7 @@ class Backend(BaseTaskBackend):
                 self._announce(result, envelope)
             return result
         delayed = envelope.run_after is not None and envelope.run_after > envelope.enqueued_at
-        room = Room(configured(self.config.socket), queue, delayed, tenant.key, len(payload))
+        room = Room(configured(self.config.socket), queue, delayed, tenant.key, task.priority, len(payload))
         outgoing = Outgoing(result, room, partial(self._store, result, envelope, payload, lock), partial(self._announce, result, envelope))
         if self.config.on_commit:
             transaction.on_commit(Waiting.of(self.config.on_commit).hook_for(outgoing), using=self.config.on_commit)

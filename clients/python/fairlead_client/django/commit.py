@@ -27,12 +27,14 @@ class Room(NamedTuple):
     queue: str  #: the agent's name for it
     delayed: bool  #: delayed jobs have limits of their own
     tenant: str
+    priority: int
     size: int  #: of its payload, in bytes
 
     @property
-    def totals(self) -> tuple[Hashable, Hashable]:
-        """The names of the totals that it adds to: that of its tenant, and that of all tenants."""
-        return (self.socket, self.queue, self.delayed, self.tenant), (self.socket, self.queue, self.delayed)
+    def totals(self) -> tuple[Hashable, Hashable, Hashable]:
+        """The names of the totals that it adds to: that of its tenant's priority, that of its tenant, and that of all tenants."""
+        stream = self.socket, self.queue, self.delayed
+        return (*stream, self.tenant, self.priority), (*stream, self.tenant), stream
 
 
 class Outgoing(NamedTuple):
@@ -115,8 +117,8 @@ class Waiting:
     def ahead_of(self, room: Room) -> Pending:
         """Return the tasks that would take room before one that is added now."""
         self._forget_ended()
-        own, everyone = room.totals
-        return Pending(self._jobs[own], self._bytes[own], self._jobs[everyone] - self._jobs[own], self._bytes[everyone] - self._bytes[own])
+        jobs, sizes, (level, own, everyone) = self._jobs, self._bytes, room.totals
+        return Pending(jobs[own], sizes[own], jobs[everyone] - jobs[own], sizes[everyone] - sizes[own], jobs[own] - jobs[level])
 
     def hook_for(self, task: Outgoing) -> Callable[[], None]:
         """Count a task, and return the function that the caller must pass to ``on_commit`` next."""
