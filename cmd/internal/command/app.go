@@ -117,6 +117,7 @@ Workers take jobs from a capsule, which is a named list of queues.`,
 	root.AddCommand(a.schedulesCommand(), a.workersCommand(), a.outboxCommand())
 	acceptTenantFlag(root)
 	acceptBooleanWords(root)
+	showPlainSwitches(root)
 	groupCommands(root)
 	a.wrapCommands(root.Commands())
 	return root

@@ -149,6 +149,20 @@ func acceptBooleanWords(command *cobra.Command) {
 	})
 }
 
+// showPlainSwitches makes the help print --help, where pflag would print --help[=true|false]. It acts when the help is
+// printed, because cobra adds --help and --version only when a command runs.
+func showPlainSwitches(root *cobra.Command) {
+	printUsage := root.UsageFunc()
+	root.SetUsageFunc(func(command *cobra.Command) error {
+		command.Flags().VisitAll(func(f *pflag.Flag) {
+			if f.Value.Type() == "bool" {
+				f.Value = struct{ pflag.Value }{f.Value} // hides the method IsBoolFlag
+			}
+		})
+		return printUsage(command)
+	})
+}
+
 // anyDelay is the minimum of a --delay. A negative delay, as from a date that has passed, means no wait.
 const anyDelay time.Duration = -1 << 63
 

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/spf13/cobra"
@@ -26,4 +27,18 @@ func TestTenantIsAnotherNameOfKey(t *testing.T) {
 		t.Error("no command has --key")
 	}
 	s.mustRun(exitUsage, "publish", "q", "--batch", "f", "--tenant", "acme") // the rules of --key apply
+}
+
+func TestHelpShowsPlainSwitches(t *testing.T) {
+	s := newShell(t, nil)
+	calls := [][]string{{}, {"--help"}, {"help"}, {"help", "run"}}
+	for _, command := range withSubcommands(s.app.rootCommand().Commands()) {
+		calls = append(calls, append(strings.Fields(command.CommandPath())[1:], "--help"))
+	}
+	for _, args := range calls {
+		out := s.mustRun(0, args...)
+		if !strings.Contains(out, "-h, --help  ") || strings.Contains(out, "true|false") || strings.Contains(out, "(default false)") {
+			t.Errorf("fairlead %s:\n%s", strings.Join(args, " "), out)
+		}
+	}
 }
