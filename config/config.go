@@ -16,7 +16,7 @@ type Config struct {
 	NATS NATS `yaml:"nats" required:"'nats: {url: nats://HOST:4222}', or 'nats: {embedded: {store_dir: ./data}}' for a server inside the agent"`
 	// The agent's sockets and addresses.
 	Listen Listen `yaml:"listen"`
-	// Who may open the dashboard, and its access through a reverse proxy that signs users in.
+	// Who may open the dashboard. A reverse proxy can sign users in.
 	Dashboard Dashboard `yaml:"dashboard"`
 	// Agents find each other through a NATS bucket. Agents that share a bucket need the same `coordination` settings, except `lead`.
 	Coordination Coordination `yaml:"coordination"`
@@ -44,7 +44,7 @@ type Agent struct {
 	ID string `yaml:"id" as:"agent"` // if absent, Parse leaves it empty and Load generates it
 	// MadeUp is true if Load generated the ID because the file sets none.
 	MadeUp bool
-	// How long a stopping agent waits for jobs to finish. With 0s, jobs return to the queue at once. With an embedded server, they stay with their workers instead, and the wait can end after 5s unless you set this.
+	// How long a stopping agent waits for jobs to finish. Unfinished jobs then return to the queue, and with 0s they do so at once. With an embedded server, they keep running in their workers instead. If you do not set this, an agent with an embedded server may stop waiting after 5s.
 	DrainTimeout time.Duration `yaml:"drain_timeout" default:"30s" range:"0s 24h"`
 	// DrainTimeoutSet is true if the file sets drain_timeout, even to its default.
 	DrainTimeoutSet bool `json:"-"`
@@ -63,7 +63,7 @@ type NATS struct {
 	Prefix string `yaml:"prefix" as:"prefix" default:"fl"`
 	// The JetStream domain that stores the queues, for agents behind a leaf node. Absent: the domain of the server at url.
 	Domain string `yaml:"domain" as:"domain"`
-	// Accepts a server that confirms writes before they are on disk, so that a power cut can lose confirmed jobs. Absent: true only if FAIRLEAD_ALLOW_UNSYNCED is 1.
+	// Accepts a server that confirms writes before they are on disk. With such a server, a power cut can lose confirmed jobs. Absent: true only if FAIRLEAD_ALLOW_UNSYNCED is 1.
 	AllowUnsynced bool `yaml:"allow_unsynced"`
 	// Path of a credentials file, or env:NAME to read its content from an environment variable.
 	Creds string `yaml:"creds" as:"path" secret:"true"`
@@ -85,7 +85,7 @@ type Embedded struct {
 	StoreDir string `yaml:"store_dir" as:"folder" default:"./data"`
 	// The address at which other NATS clients can connect. Absent: only the agent itself reaches the server.
 	Listen string `yaml:"listen" as:"address"`
-	// With `always`, each write is synced to disk before it is confirmed. With a time between syncs, a power cut can lose the jobs since the last one.
+	// With `always`, each write is synced to disk before it is confirmed. With a duration, the server syncs at that interval. A power cut can then lose the jobs that were published since the last sync.
 	SyncInterval time.Duration `yaml:"sync_interval" as:"sync" default:"always" range:"1ms 1h"`
 
 	// Overcommit lets the sizes of streams in memory add up to more than the machine has. [LoadDev] sets it, because the sizes in a
@@ -225,7 +225,7 @@ type Capsule struct {
 	Lease time.Duration `yaml:"lease" default:"60s" range:"100ms 24h"`
 	// While a capsule with a higher number serves a queue, this capsule polls that queue only every third `poll_interval`.
 	ConsumerPriority int `yaml:"consumer_priority" default:"0" range:"-1000000 1000000"`
-	// After this many failed attempts in a row, the capsule takes only an occasional job while another capsule succeeds. 0 turns this off.
+	// After this many failed attempts in a row, the capsule gets only an occasional job. That applies only while another capsule's jobs succeed. 0 turns this off.
 	FailingAfter int `yaml:"failing_after" default:"20" range:"0 1000000"`
 	// Sets single_active_consumer on all queues of the capsule.
 	SingleActiveConsumer bool `yaml:"single_active_consumer" default:"false"`

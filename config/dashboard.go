@@ -13,11 +13,11 @@ type Dashboard struct {
 	Anonymous bool `yaml:"anonymous"`
 	// The address at which browsers open the dashboard, such as https://ops.example.com/fairlead/. It sets the allowed host and origin, the path prefix, and the link that `fairlead dashboard` prints.
 	URL string `yaml:"url" as:"public url"`
-	// The header in which the proxy names the signed-in user. Named users can read errors. Also set `proxy_secret`.
+	// The header in which the proxy sends the name of the signed-in user. Signed-in users can read the errors of jobs. Also set `proxy_secret`.
 	UserHeader string `yaml:"user_header" as:"user header"`
-	// The value that the proxy sends in the header Fairlead-Proxy-Secret, or env:NAME to read it from an environment variable. A request without it has no named user.
+	// The value that the proxy sends in the header Fairlead-Proxy-Secret, or env:NAME to read it from an environment variable. `user_header` is ignored in a request without this value.
 	ProxySecret Secret `yaml:"proxy_secret" secret:"true"`
-	// The named users who may read payloads and take actions. Names must match exactly.
+	// The signed-in users who may read payloads and take actions. Names must match exactly.
 	Operators []string `yaml:"operators" as:"user" items:"0 1000 user names"`
 }
 

@@ -17,9 +17,9 @@ import (
 type loadOnly struct {
 	// Settings for all queues. It takes every setting of a queue except `name`, `sources`, `subscribe` and `schedules`. A queue's own settings are merged into these.
 	Defaults Queue `yaml:"defaults" before:"queues"`
-	// With `recommended`, the queue gets the recommended value of each setting that neither it nor `defaults` has. Default: none.
+	// With `recommended`, the queue starts from the recommended settings. Its own settings and those under `defaults` override them. Default: none.
 	Preset string `yaml:"preset" oneof:"recommended none" before:"queues[].revision"`
-	// The size of all of the queue's streams together. Each stream without a size of its own gets a fixed part. Absent: 4GiB with the preset, else no limit.
+	// The total size limit of the queue's streams. Each stream gets a fixed fraction of it, unless you set that stream's own limit. Absent: 4GiB with the preset, else no limit.
 	Size int64 `yaml:"size" as:"size" range:"64MiB 1048576GiB" before:"queues[].storage.journal_bytes"`
 }
 

@@ -43,7 +43,7 @@ func TestRowsOfTheReference(t *testing.T) {
 	page := string(referencePage(comments))
 	for _, row := range []string{
 		"## `queues`\n\nThe queues that this agent serves or publishes to. A queue without settings of its own can be just its name. Required. List 1 to 1000 queues.\n",
-		"| `agent.drain_timeout` | duration | `30s` | 0s to 24h | live | How long a stopping agent waits for jobs to finish. With 0s, jobs return to the queue at once. With an embedded server, they stay with their workers instead, and the wait can end after 5s unless you set this. |",
+		"| `agent.drain_timeout` | duration | `30s` | 0s to 24h | live | How long a stopping agent waits for jobs to finish. Unfinished jobs then return to the queue, and with 0s they do so at once. With an embedded server, they keep running in their workers instead. If you do not set this, an agent with an embedded server may stop waiting after 5s. |",
 		"| `listen.mode` | permission bits in octal | `\"0660\"` |  |  | The file mode of the app socket. |",
 		"| **`queues[].fair_share.key_from`** | mapping |  |  |  | How to find the tenant of a job that has no key. |",
 		"| `queues[].retry.backoff` | list of durations | `[5s, 10s, 20s, 40s]` | 1 to 100 items, each 0s to 720h | live | Delays after the first attempt, the second, and so on. The last one repeats. |",

@@ -34,7 +34,7 @@ type Queue struct {
 	StarvationGuard int `yaml:"starvation_guard" default:"0" range:"0 1000000"`
 	// Whether tenants share the queue by weight. Default: false, arrival order.
 	FairShare FairShare `yaml:"fair_share" default:"false"`
-	// Only one worker serves the queue. It runs one job at a time, in order. Another takes over if it fails, stops or is full.
+	// Only one worker serves the queue. It runs one job at a time, in order. Another worker takes over if that worker fails, stops or has no free slot.
 	SingleActiveConsumer bool `yaml:"single_active_consumer" default:"false"`
 	// Limits on the queue's size, concurrency and rate. Default: none.
 	Limits Limits `yaml:"limits"`
@@ -44,7 +44,7 @@ type Queue struct {
 	Tenants map[string]string `yaml:"tenants" keys:"tenant" as:"plan" items:"0 100000 tenants"`
 	// Retries of failed jobs.
 	Retry Retry `yaml:"retry"`
-	// If a worker does not know a job's kind, the job is put off without using an attempt, until it has been due for this long. Absent: the attempt fails.
+	// If a worker does not know a job's kind, the job is deferred without using an attempt. Once the job has been due for this long, such an attempt fails. Absent: the attempt fails.
 	UnknownKindGrace time.Duration `yaml:"unknown_kind_grace" range:"0s 8760h"`
 	// Jobs that have failed permanently.
 	DeadLetters DeadLetters `yaml:"dead_letters"`
@@ -88,11 +88,11 @@ type FairShare struct {
 	By string `yaml:"by" oneof:"turns time cost"` // one of the ShareBy constants
 	// Weights by tenant. A tenant with weight 3 gets three times the share of a tenant with weight 1. Absent: the job's weight, or 1.
 	Weights map[string]Weight `yaml:"weights" keys:"tenant" items:"0 100000 tenants" range:"0.001 1000"`
-	// Share the queue's storage too: a tenant may hold as much of each store as is still free. Only stores with a size are shared.
+	// Shares the queue's storage between tenants too. In each stream, a tenant reaches its share when its usage equals the remaining free space. Only streams with a size limit are shared.
 	Storage bool `yaml:"storage"`
-	// A busy tenant leaves free the slots that quiet tenants usually need, so that its slow or hanging jobs stop nobody. That begins once a second tenant has had a job. Workers must declare their slots, as the clients do.
+	// Keeps some worker slots free for tenants with few jobs, so that a busy tenant's slow or hanging jobs cannot block them. It applies once a second tenant has had a job. Workers must declare their number of slots, which Fairlead's clients do.
 	SpareSlots bool `yaml:"spare_slots"`
-	// A tenant's slow jobs get only half of the slots that are left, until one of them has succeeded. So several tenants can hang without stopping the others. It needs `spare_slots`.
+	// Limits a tenant's slow jobs to half of the remaining slots, until one of those jobs has succeeded. A job is slow once it has run for a second. Other tenants then keep running even if the jobs of several tenants hang. Requires `spare_slots`.
 	SlowStart bool `yaml:"slow_start"`
 	// How to find the tenant of a job that has no key.
 	KeyFrom *KeyFrom `yaml:"key_from"`
@@ -116,7 +116,7 @@ type History struct {
 	MaxJobs int64 `yaml:"max_jobs" default:"100000" range:"1 1000000000"`
 	// The largest output that is kept. A job with a larger output is still acknowledged. With 0, no outputs are kept.
 	MaxOutput int64 `yaml:"max_output" as:"size" default:"64KiB" range:"0 64MiB"`
-	// Keeps the payload and headers of each job that ends as done, unless its payload is larger than this before compression. Absent: no payloads are kept.
+	// Keeps the payload and headers of each job that ends as done. A payload is not kept if it is larger than this before compression. Absent: no payloads are kept.
 	MaxPayload int64 `yaml:"max_payload" as:"size" range:"0 16MiB"`
 }
 
@@ -132,7 +132,7 @@ func (q *Queue) KeptPayload() int64 {
 type Steps struct {
 	// The total size of one job's step values.
 	MaxBytes int64 `yaml:"max_bytes" as:"size" default:"1MiB" range:"1 64MiB"`
-	// A job that has run this long gives up its slot between steps, for a higher level or a tenant with fewer slots. Absent: jobs keep their slots.
+	// After running this long, a job frees its slot between steps if another job needs it more. That is a job with a higher priority, or a job of a tenant that has fewer running jobs, relative to its weight. Absent: jobs keep their slots.
 	GiveWay time.Duration `yaml:"give_way" range:"1ms 8760h"`
 }
 
@@ -166,7 +166,7 @@ type Limits struct {
 	MaxMessagesPerKey int64 `yaml:"max_messages_per_key" default:"0" range:"0 9007199254740992"`
 	// The maximum number of delayed jobs for each tenant. Absent: no limit.
 	MaxDelayedPerKey int64 `yaml:"max_delayed_per_key" range:"0 9007199254740992"`
-	// Room for jobs that sleep or wait for a retry, which tenants share under fair_share.storage. A small storage.journal_bytes lowers it. Default: 250,000.
+	// The queue's capacity for jobs that sleep or wait for a retry. With `fair_share.storage`, tenants share this capacity. A small `storage.journal_bytes` lowers it. Default: 250,000.
 	MaxRetrying int64 `yaml:"max_retrying" range:"1 9007199254740992"`
 	// Lets apps manage schedules, up to this number for each tenant. Absent: only operators manage schedules, without a limit.
 	MaxSchedulesPerKey int64 `yaml:"max_schedules_per_key" range:"1 9007199254740992"`
@@ -184,7 +184,7 @@ type Limits struct {
 	Burst int `yaml:"burst" range:"1 1000000"`
 	// The total cost that jobs may use in a period, across all agents. Absent: no limit.
 	CostRate CostRate `yaml:"cost_rate"`
-	// The most that the budget of `cost_rate` can hold. Default: the amount of cost_rate, or a sixtieth of an amount per minute.
+	// How much unused cost the queue can save up, and then spend at once. Default: the amount of cost_rate, or a sixtieth of it if the rate is per minute.
 	CostBurst int64 `yaml:"cost_burst" range:"1 1000000000000"`
 }
 
@@ -243,7 +243,7 @@ type Plan struct {
 	Burst int `yaml:"burst" range:"1 1000000"`
 	// The total cost that each tenant's jobs may use in a period. Absent: no limit.
 	CostRate CostRate `yaml:"cost_rate"`
-	// The most that each tenant's budget can hold. Default: the amount of cost_rate.
+	// How much unused cost each tenant can save up, and then spend at once. Default: the amount of cost_rate.
 	CostBurst int64 `yaml:"cost_burst" range:"1 1000000000000"`
 }
 
@@ -268,13 +268,13 @@ type DeadLetters struct {
 	MaxAge time.Duration `yaml:"max_age" default:"720h" range:"0s 87600h"`
 	// The maximum number of dead letters for each tenant. The oldest are dropped first. Absent: no limit.
 	MaxPerKey int64 `yaml:"max_per_key" range:"0 9007199254740992"`
-	// What happens when dead letters have no room. With `ring`, a tenant at its share loses its oldest, and so does a full stream, once they have reached `min_age`. Absent: `wait`, which keeps the failed job in its queue until there is room.
+	// What happens when the stream of dead letters is full, or a tenant has used up its share of it. With `wait`, a failed job stays in its queue until there is capacity. With `ring`, the oldest dead letters are dropped once they have reached `min_age`. A tenant that has used up its share loses only its own. Absent: wait.
 	Overflow string `yaml:"overflow" oneof:"ring wait"`
-	// How long after its last failure a ring may drop a job. Until then, failed jobs wait in their queue for room. Absent: 168h, which is seven days.
+	// With `overflow: ring`, a job can be dropped only this long after its last failure. If nothing is old enough to drop, failed jobs stay in their queue. Absent: 168h, which is seven days.
 	MinAge *time.Duration `yaml:"min_age" range:"0s 87600h"`
 	// Level for dead letters that are retried. Default: their original level.
 	RetryPriority *int `yaml:"retry_priority" as:"level"`
-	// Whether jobs dropped by `overflow: ring` become dead letters.
+	// Whether jobs dropped by `limits.overflow: ring` become dead letters.
 	Evicted bool `yaml:"evicted" default:"false"`
 }
 
@@ -362,7 +362,7 @@ type Storage struct {
 	Replicas int `yaml:"replicas" oneof:"1 3 5"` // 0 if absent
 	// How the server compresses its files.
 	Compression string `yaml:"compression" oneof:"s2 none" default:"s2"`
-	// Size limit of the queue's journal. Absent: no limit, unless the NATS account requires one.
+	// Size limit of the journal, the stream in which the queue's leader records its decisions. Absent: no limit, unless the NATS account requires one.
 	JournalBytes int64 `yaml:"journal_bytes" as:"size" range:"1MiB 1048576GiB"`
 	// Size limit of the stream of delayed jobs. Absent: no limit, unless the NATS account requires one.
 	DelayedBytes int64 `yaml:"delayed_bytes" as:"size" range:"1MiB 1048576GiB"`

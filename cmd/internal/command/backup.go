@@ -46,10 +46,12 @@ few seconds. If the backup may still be incomplete, the command keeps the folder
 exits with 1.
 
 DIR must be a new folder, an empty folder, or the folder of an interrupted backup. "fairlead
-permissions --backup" lists the NATS permissions that this command needs. For an embedded server, run
-the command on the agent's host, as the agent's user. If DIR is on the same disk as the store, the
-backup leaves 256 MiB free for jobs. If it cannot, it removes its files, prints an estimate of the
-room that it lacks, and exits with 73.`,
+permissions --backup" lists the NATS permissions that this command needs.
+
+For an embedded server, run the command on the agent's host, as the agent's user. If DIR is on the
+same disk as the server's store_dir, the backup leaves 256 MiB free for jobs. If there is too little
+disk space for that, the command removes its files, estimates how much more space it needs, and
+exits with 73.`,
 		Example: `  fairlead backup create backups/monday --config fairlead.yaml`,
 		Args:    cobra.ExactArgs(1),
 	}
@@ -67,9 +69,11 @@ func (a *app) backupRestoreCommand() *cobra.Command {
 		Use:   "restore DIR --config FILE",
 		Short: "Restore a backup while all agents are stopped",
 		Long: `Restore the backup in the folder DIR onto the configured NATS servers. Stop all agents first. If the
-streams already hold jobs, you must pass --replace. Replicas, sizes and windows come from the
-configuration. The command changes nothing if the backup is unfinished or damaged, or if the streams
-exceed a limit that NATS reports, or the free disk of an embedded server.
+streams already hold jobs, you must pass --replace. The streams get their replicas, size limits and
+deduplication windows from the configuration.
+
+The command changes nothing if the backup is unfinished or damaged. It also changes nothing if the
+streams would exceed a limit that NATS reports, or the free disk space of an embedded server.
 
 If a restore is interrupted, run it again before you start agents. "fairlead permissions --restore"
 lists the NATS permissions that this command needs.`,

@@ -21,8 +21,9 @@ func (a *app) deadPurgeCommand() *cobra.Command {
 match all of the filters that you give. If you give no SEQ and no filter, all dead letters of the
 queue are deleted.
 
-Failed jobs that wait for room among the dead letters are deleted too, unless you select by SEQ,
---id or --until. If the command shows a count first, it deletes only what it has counted.`,
+If there is no capacity for more dead letters, failed jobs stay in their queue. The command deletes
+those jobs too, unless you select by SEQ, --id or --until. If the command shows a count first, it
+deletes only what it has counted.`,
 		Example: `  fairlead dead purge orders
   fairlead dead purge orders --key acme
   fairlead dead purge orders --until 7d --error "no such customer"

@@ -26,7 +26,8 @@ default is the queue's dead_letters.retry_priority setting. If that setting is a
 their original level.
 
 A new job keeps the steps that the failed job has stored, and does not run them again. Use --restart
-to run all steps again. If the steps were deleted to make room, only --restart retries the job.
+to run all steps again. If the steps were deleted to free capacity, you can retry the job only with
+--restart.
 
 A dead letter is deleted only after its new job is stored. If you retry the same dead letter twice,
 only one job is created.
@@ -35,7 +36,7 @@ A retry fails if the queue is full. A retry also fails if a newer job with the s
 the failed job (see "publish --replace"). When a retry fails, the dead letter is kept. The command
 prints the reason and exits with 1.
 
-With --contains, the command shows how many dead letters match, and asks.`,
+With --contains, the command shows how many dead letters match, and asks for confirmation.`,
 		Example: `  fairlead dead retry orders 1796000000000017
   fairlead dead retry orders 1796000000000017 1796000000000018 --priority 2
   fairlead dead retry orders --id order-17 --key acme

@@ -34,11 +34,16 @@ func (a *app) initCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "init [--embedded] [--config FILE]",
 		Short: "Write a configuration file with the recommended settings",
-		Long: `Write a short configuration file that gives every queue the preset "recommended". Such a queue shares
-its workers and its storage fairly between tenants. It has three priority levels, steps, schedules, and
-a history of ended jobs. Retries last about a day. "fairlead validate --expand" prints all its settings.
+		Long: `Write a short configuration file that gives every queue the preset "recommended". Such a queue
+shares its workers and its storage fairly between tenants. It has three priority levels, steps,
+schedules, and a history of ended jobs. Retries last about a day. "fairlead validate --expand"
+prints all its settings.
 
-The file has the queue "default". A further queue is one line with its name: - emails
+Dead letters are kept for 30 days. If they run out of capacity, a dead letter can be dropped as
+early as seven days after the job's last failure. To prevent that, set dead_letters.overflow to
+"wait".
+
+The configuration has one queue, "default". To add a queue, list its name under "queues".
 
 Each queue needs 4 GiB of a NATS server's storage limit. For a smaller server, set storage.size under
 defaults. On a cluster, each queue gets three replicas. An existing file is never overwritten.

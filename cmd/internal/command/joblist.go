@@ -31,9 +31,9 @@ cancelled, expired, evicted, purged, replaced.
 column, RAN, which shows how long each job's last attempt took. --slowest sorts the whole selection
 by that time.
 
---contains searches the payloads of unfinished jobs and dead letters, and those that the history
-keeps. Of a Celery task, a Django task or an Active Job, it searches only the arguments. It needs
-permission to pull from the queue.
+--contains searches the payloads of unfinished jobs and dead letters. It also searches the payloads
+that the history keeps. In a Celery task, a Django task or an Active Job, it searches only the
+arguments. You need permission to pull from the queue.
 
 A retry by Celery or Active Job is a new job, which is delayed until it is due. The list marks it as
 a retry, and shows the error that caused it if the queue keeps a history.`,
@@ -50,7 +50,7 @@ a retry, and shows the error that caused it if the queue keeps a history.`,
 	page := addPageFlags(command)
 	state := command.Flags().String("state", "", "only jobs in this state")
 	retries := command.Flags().Bool("retries", false, "only the retries that a framework has scheduled")
-	slowest := addNumberFlag(command, "slowest", 0, api.MaxJobsPage, "list this many ended jobs: those that ran longest")
+	slowest := addNumberFlag(command, "slowest", 0, api.MaxJobsPage, "list only this many ended jobs, starting with the one that ran longest")
 	command.MarkFlagsMutuallyExclusive("slowest", "max")
 	command.MarkFlagsMutuallyExclusive("slowest", "after")
 	command.ValidArgsFunction = completeQueue(socket)

@@ -26,8 +26,8 @@ func (a *app) jobCommand() *cobra.Command {
 number (SEQ) or by its id. The exit code is 1 if the job is not found.
 
 For a waiting job, the command estimates its place among the jobs of all tenants, and when it will
-start. Both estimates can rise. They are absent while a pause, a lock or crash isolation holds the
-job back, and while no worker asks for the queue's jobs. The command says so in that case.
+start. Both estimates can rise. There is no estimate while a pause, a lock or crash isolation holds
+the job back, or while no worker is pulling from the queue. The command then shows the reason.
 
 To look up jobs that have ended, turn on the queue's "history" setting. Dead letters can be looked
 up without that setting.

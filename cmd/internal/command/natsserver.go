@@ -12,15 +12,17 @@ func (a *app) natsServerCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "nats-server [FLAG...]",
 		Short: "Run the built-in NATS server without an agent",
-		Long: `Run the built-in NATS server without an agent. It takes the flags, the configuration file and the
-signals of nats-server, and each of the two opens the other's store.
+		Long: `Run the built-in NATS server without an agent. It accepts the same flags, configuration file and
+signals as nats-server. Both programs store their data in the same format, so you can switch between
+them.
 
 In a package or an image of Fairlead, this server is patched. It loses no job after a failed sync,
-keeps removed jobs removed, and lets waiting writes share one sync. Use it as a single external
+does not bring back deleted jobs, and syncs concurrent writes together. Use it as a single external
 server. See docs/nats.md.
 
---signal reaches this server or a stock one, and never an agent. With --test_reload, the exit code is
-3 if the new file needs a restart, and 1 if a file is not valid.`,
+--signal sends a signal to this server or to a standard nats-server, and never to an agent. With
+--test_reload, the exit code is 3 if the new configuration needs a restart, and 1 if either
+configuration is not valid.`,
 		Example: `  fairlead nats-server -c /etc/nats/nats.conf
   fairlead nats-server -c /etc/nats/nats.conf -t  # only check the file`,
 		DisableFlagParsing:    true,

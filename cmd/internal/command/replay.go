@@ -44,8 +44,8 @@ tenants, whose many jobs would otherwise dominate the figures.`,
 	}
 	slots := addNumberFlag(command, "slots", 16, 100_000, "how many jobs run at once")
 	load := addNumberFlag(command, "load", 90, 1000, "how busy the simulated workers are, in percent; the arrival times are scaled to produce this load")
-	spareSlots := command.Flags().Bool("spare-slots", false, "add the row spare: sharing by time with fair_share.spare_slots")
-	slowStart := command.Flags().Bool("slow-start", false, "add the rows spare and slow; slow has fair_share.slow_start too, as fairlead init sets it")
+	spareSlots := command.Flags().Bool("spare-slots", false, "add the row \"spare\", which shares worker time and turns on fair_share.spare_slots")
+	slowStart := command.Flags().Bool("slow-start", false, "add the rows \"spare\" and \"slow\"; \"slow\" also turns on fair_share.slow_start, as the recommended preset does")
 	format := addFormatFlags(command)
 	command.RunE = func(_ *cobra.Command, args []string) error {
 		f, err := format()

@@ -18,7 +18,7 @@ import (
 func (a *app) rerunCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "rerun QUEUE SEQ... | --id ID | --all [filters]",
-		Short: "Run jobs that are done once more",
+		Short: "Run finished jobs again",
 		Long: `Publish a copy of each given job. The job must be done, and the queue's history must have its
 payload, which needs the setting history.max_payload. For a dead letter, use "fairlead dead retry".
 
@@ -26,13 +26,18 @@ The copy has the same tenant, id, kind, level, lock, timeout, cost, headers and 
 without steps or attempts, and obeys all limits and pauses. Each call makes another copy. With --id,
 the newest ended job with that id is copied.
 
-The copy of a Celery task continues its chain, and replaces the results of the task, its chain and
-its callbacks. If a job is refused, the others are still copied, and the exit code is 1.
+Rerunning a Celery task also reruns the rest of its chain. That overwrites the results of the task,
+its chain and its callbacks.
+
+If a job cannot be copied, the others are still copied, and the exit code is 1.
 
 With --all, the command copies the done jobs that match the filters when it starts, the oldest
-first. It shows their number, and asks. Of a job and its earlier reruns, it copies one. It skips a
-task that the chain of another selected task will run. If it is interrupted, repeat it with the same
-filters and the --resume that it has printed. No job then gets a second copy.`,
+first. It shows their number, and asks for confirmation. If a job has been rerun before, only its
+latest run is copied. A Celery task is skipped if the chain of another selected task will run it.
+
+If --all is interrupted, repeat the command with the same filters, and add the --resume option that
+it printed. The command then skips each job whose copy it finds in the queue, the dead letters or
+the history. If a copy has already left all three, its job is copied again.`,
 		Example: `  fairlead rerun exports 1796000000000017
   fairlead rerun exports --id export-17 --key acme
   fairlead rerun exports --all --kind csv --since 2h
@@ -42,7 +47,7 @@ filters and the --resume that it has printed. No job then gets a second copy.`,
 	socket, output, filter := a.addAdminFlag(command), addOutputFlag(command, "table", "json"), addFilters(command)
 	flags, yes := command.Flags(), addPurgeYesFlag(command)
 	all := flags.Bool("all", false, "copy all done jobs that match the filters")
-	resume := flags.String("resume", "", "go on with the interrupted --all that has printed this `token`")
+	resume := flags.String("resume", "", "continue an interrupted --all, with the `token` that it printed")
 	state := flags.String("state", string(api.JobDone), "")
 	for _, name := range []string{"state", "reason", "group"} { // a command line of "jobs" may have them
 		_ = flags.MarkHidden(name)

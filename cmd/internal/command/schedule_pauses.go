@@ -34,9 +34,10 @@ The pause stores your login name and --reason. "schedules list" and the dashboar
 
 func (a *app) schedulesResumeCommand() *cobra.Command {
 	command := &cobra.Command{
-		Use:     "resume QUEUE NAME",
-		Short:   "Resume a paused schedule",
-		Long:    `Resume a paused schedule. It continues with its next tick, and publishes none of those that it missed.`,
+		Use:   "resume QUEUE NAME",
+		Short: "Resume a paused schedule",
+		Long: `Resume a paused schedule. It publishes its next job at the next scheduled time. The jobs that it
+missed are not published.`,
 		Example: `  fairlead schedules resume reports weekly --key acme`,
 		Args:    cobra.ExactArgs(2),
 	}

@@ -26,7 +26,7 @@ func (a *app) schedulesCommand() *cobra.Command {
 		Short:   "Show, set, run, pause or delete the schedules of a queue",
 		Long: `A schedule publishes a recurring job. Each schedule has a name, and different tenants can use the
 same name. The list also includes schedules that are defined in the configuration file. To change
-one of those schedules, edit the file.`,
+one of those schedules, edit the configuration.`,
 		Example: `  fairlead schedules set reports weekly --key acme --cron '0 8 * * 1' --timezone Europe/Berlin '{"report":"weekly"}'
   fairlead schedules list reports --key acme
   fairlead schedules delete reports weekly --key acme`,

@@ -15,8 +15,9 @@ func (a *app) signalCommand() *cobra.Command {
 		Use:   "signal QUEUE NAME [JSON | -]",
 		Short: "Send a value to a job that waits for it",
 		Long: `Send the signal NAME to one unfinished job, and print the agent's response as JSON. The value is
-JSON, or "-" for stdin. Without a value, the job gets true. A job that has not reached its wait yet
-finds the signal later. The first value wins, so it is safe to repeat the command.`,
+JSON, or "-" for stdin. Without a value, the job gets true. If the job is not waiting for the signal
+yet, the signal is stored, and the job gets it later. Only the first value is kept, so it is safe to
+repeat the command.`,
 		Example: `  fairlead signal docs approval '{"ok":true}' --id d17 --key acme
   fairlead signal docs approval --seq 17`,
 		Args: cobra.RangeArgs(2, 3),

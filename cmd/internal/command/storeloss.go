@@ -13,9 +13,9 @@ import (
 func (a *app) storeAcceptLossCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "accept-loss --config FILE",
-		Short: "End the agents' report that NATS has lost its store",
-		Long: `End the report that NATS has lost its store, at all agents. Run it once you have decided to go on
-without the earlier jobs. It deletes nothing, and a later loss is reported again.
+		Short: "Stop the agents from reporting that NATS has lost its data",
+		Long: `Stop all agents from reporting that NATS has lost its data. Run this command once you have decided
+to continue without the lost jobs. It deletes nothing, and a later loss is reported again.
 
 On an external server, the command needs the NATS user of "fairlead setup". With an embedded server,
 run it as the agent's user. The agents can keep running.`,

@@ -21,7 +21,7 @@ func (a *app) tenantCommand() *cobra.Command {
 tenant has, and how much is left of the tenant's rate limit and cost limit. If the tenant's jobs
 cannot start, the output lists every reason, such as a pause or a limit.
 
-With fair_share.storage, the output shows how much of each store the tenant holds.`,
+With fair_share.storage, the output shows how much of the queue's storage the tenant uses.`,
 		Example: `  fairlead tenant orders acme
   fairlead tenant orders ''             # the jobs without a tenant`,
 		Args: cobra.ExactArgs(2),
@@ -108,8 +108,9 @@ func (a *app) planCommand() *cobra.Command {
 "premium", sets a tenant's limits and its share of the workers.
 
 Fairlead first looks for a plan that you assigned with this command. If there is none, Fairlead uses
-the tenant's plan from the configuration file. As a last resort, Fairlead uses the last plan that
-you passed to "publish --plan" for this tenant.
+the tenant's plan from the configuration file. Next comes the last plan that you passed to "publish
+--plan" for this tenant. A tenant with none of these gets the plan named "default", if the queue
+defines one.
 
 A plan that you assign takes effect even for jobs that are already waiting. The assignment survives
 restarts, and stays until you remove it with --unset.

@@ -83,17 +83,18 @@ func (a *app) validateCommand() *cobra.Command {
 		Short: "Check a configuration file, and optionally the NATS connection and permissions",
 		Long: `Check a configuration file, and report all of its problems with their lines.
 
-With --expand, print the file with each queue's settings written out, including those from the preset,
-from defaults and from storage.size. Secrets and variables stay as they are written, unless a switch or
-a size needs their value. Fairlead 1.4 can read the result, so use it for a rollback.`,
+With --expand, print the configuration with each queue's settings written out, including those from
+the preset, from defaults and from storage.size. Secrets and variables stay as they are written. A
+variable is replaced only if its value is needed to work out a switch or a size. Fairlead 1.4 can
+read the result, so use it for a rollback.`,
 		Example: `  fairlead validate --config fairlead.yaml
   fairlead validate --config fairlead.yaml --connect
   fairlead validate --config fairlead.yaml --expand > expanded.yaml`,
 		Args: cobra.NoArgs,
 	}
 	path := command.Flags().String("config", "", "path of the configuration file")
-	connect := command.Flags().Bool("connect", false, "also connect to NATS, check the permissions, and compare the file's queue settings with those that the agents use now")
-	expand := command.Flags().Bool("expand", false, "print the file with all that each queue inherits written out")
+	connect := command.Flags().Bool("connect", false, "also connect to NATS, check the permissions, and compare the configuration's queue settings with those that the agents use now")
+	expand := command.Flags().Bool("expand", false, "print the configuration with every setting that each queue inherits")
 	timeout := 30 * time.Second
 	addDurationFlag(command, &timeout, "timeout", time.Millisecond, "how long --connect may take")
 	command.RunE = func(command *cobra.Command, _ []string) error {

@@ -20,8 +20,9 @@ func (a *app) wakeCommand() *cobra.Command {
 its sequence number, attempts and steps, and still obeys all limits and pauses. It is safe to repeat
 the command.
 
-Retries that Celery or Active Job has scheduled are woken too. Other delayed jobs and jobs in a sleep
-are not. To end the snooze of a whole tenant or queue, use "fairlead resume".`,
+Retries that Celery or Active Job has scheduled are woken too. Other delayed jobs are not woken, and
+neither are jobs that sleep between steps. To end the snooze of a whole tenant or queue, use
+"fairlead resume".`,
 		Example: `  fairlead wake orders 17
   fairlead wake orders --id order-17 --key acme
   fairlead wake orders --key acme        # all jobs of this tenant

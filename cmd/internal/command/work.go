@@ -72,9 +72,9 @@ exits. A second signal kills the commands, and their jobs return to the queue at
 goes down, the worker reconnects.
 
 With --url, the worker runs no command. It posts each job to your app's HTTP handler, with the
-payload as the body and the metadata in Fairlead-* headers. Your text in those is percent-encoded.
-The handler must compare the header Fairlead-Secret with its own copy of the secret. It answers
-with one of these values in the header Fairlead-Result:
+payload as the body and the metadata in Fairlead-* headers. Text that you supplied, such as the
+tenant, is percent-encoded in those headers. The handler must compare the header Fairlead-Secret
+with its own copy of the secret. It answers with one of these values in the header Fairlead-Result:
 
   done             with a 2xx status, the job is done, and the body is its output
   fail             fail the attempt, with the status and the start of the body as the error
@@ -100,13 +100,13 @@ func (a *app) workCommand() *cobra.Command {
 	flags := command.Flags()
 	concurrency := addNumberFlag(command, "concurrency", 1, 500, "how many jobs run at once, at most 500")
 	var prefetch uint64
-	flags.Var(uint64Flag{&prefetch, parsePrefetch}, "prefetch", "hold up to this many further jobs for each one that can run, during a backlog of short jobs")
+	flags.Var(uint64Flag{&prefetch, parsePrefetch}, "prefetch", "during a backlog of short jobs, fetch up to this many jobs in advance for each job that can run")
 	var lease time.Duration
 	addDurationFlag(command, &lease, "lease", time.Second, "the length of each job's lease (default: the capsule's lease setting)")
-	untilEmpty := flags.Bool("exit-when-empty", false, "exit when no job is due or running; wait for rate limits, but not for paused queues, jobs of the future, or a plan that allows no start within 90s")
+	untilEmpty := flags.Bool("exit-when-empty", false, "exit when no job is due or running. The worker waits for rate limits. It does not wait for paused queues, for jobs that are not due yet, or for a plan that allows no start within 90s")
 	limit := addNumberFlag(command, "max-messages", math.MaxInt, math.MaxInt, "exit after this many jobs")
 	address := flags.String("url", "", "post each job to this HTTP handler; for a Unix socket, write unix:///run/app/jobs.sock:/jobs")
-	secretFile := flags.String("secret-file", "", "with --url, the file with the secret, which has at least 16 of A-Z a-z 0-9 _ - (default: the secret in $"+secretVariable+")")
+	secretFile := flags.String("secret-file", "", "with --url, the file that contains the secret: at least 16 characters from A-Z a-z 0-9 _ - (default: the secret in $"+secretVariable+")")
 	command.RunE = a.addSocketFlag(command).withClient(func(ctx context.Context, c *client.Client, args []string) error {
 		if err := checkWorkArguments(command, args); err != nil {
 			return err
