@@ -1,5 +1,5 @@
-// Package taskpayload finds an app's own data in the payload of a Celery task, a Django task or an Active Job. The rest of
-// such a payload is the framework's, and is full of UUIDs and times. The package is pure.
+// Package taskpayload reads the payload of a Celery task, a Django task or an Active Job. [Arguments] finds the app's own
+// data, without the framework's UUIDs and times. [ReadTask] finds the framework's record of the task. The package is pure.
 package taskpayload
 
 import (
@@ -18,15 +18,16 @@ import (
 var ErrTooLarge = errors.New("the task's body is too large when decompressed")
 
 // Arguments returns the texts that hold the arguments of a framework's task, or the whole payload if it is no such task.
-// complete is false if some arguments may be missing, because the agent cannot decode them. limit and the error are those
-// of [CeleryBody].
+// complete is false if some arguments may be missing, because the agent cannot decode them. It returns [ErrTooLarge] if a
+// Celery body expands beyond limit bytes.
 func Arguments(payload []byte, limit int64) (parts [][]byte, complete bool, err error) {
 	switch {
 	case IsCelery(payload):
-		body, err := CeleryBody(payload, limit)
-		parts, complete = celeryArguments(payload, body)
+		e := openEnvelope(payload)
+		body, err := e.plainBody(limit)
+		parts, complete = celeryArguments(e, body)
 		return parts, complete, err
-	case hasMember(payload, "job_class"):
+	case isActiveJob(payload):
 		if arguments := gjson.GetBytes(payload, "arguments"); arguments.IsArray() {
 			return rawOf(arguments), true, nil
 		}
@@ -51,26 +52,44 @@ func rawOf(values ...gjson.Result) [][]byte {
 	return parts
 }
 
+func isActiveJob(payload []byte) bool { return hasMember(payload, "job_class") }
+
 // IsCelery reports whether the payload is an envelope of kombu, Celery's transport library.
 func IsCelery(payload []byte) bool {
 	return bytes.Contains(payload, []byte("delivery_info")) && gjson.GetBytes(payload, "properties.delivery_info").Exists()
 }
 
-// CeleryBody returns the body of a kombu envelope as its serializer wrote it. It returns nil if the body is damaged, or
-// is compressed with a method other than zlib and bzip2. It returns [ErrTooLarge] if the body expands beyond limit bytes.
-func CeleryBody(payload []byte, limit int64) ([]byte, error) {
-	body, err := base64.StdEncoding.DecodeString(gjson.GetBytes(payload, "body").Str)
-	var plain io.Reader
-	switch compression := gjson.GetBytes(payload, "headers.compression").Str; {
-	case err != nil:
-	case compression == "":
-		return body, nil
-	case compression == "application/x-gzip": // kombu's name for zlib
-		plain, err = zlib.NewReader(bytes.NewReader(body))
-	case compression == "application/x-bz2":
-		plain = bzip2.NewReader(bytes.NewReader(body))
+// envelope is a message of kombu.
+type envelope struct {
+	payload []byte
+	headers gjson.Result
+	body    []byte // possibly compressed; nil if it is not valid base64
+}
+
+func openEnvelope(payload []byte) envelope {
+	e := envelope{payload: payload, headers: gjson.GetBytes(payload, "headers")}
+	if body, err := base64.StdEncoding.DecodeString(gjson.GetBytes(payload, "body").Str); err == nil {
+		e.body = body
 	}
-	if body = nil; plain != nil && err == nil {
+	return e
+}
+
+// hasTaskHeaders reports whether the task's fields are in the headers. Celery's protocol 1 has them in the body.
+func (e envelope) hasTaskHeaders() bool { return e.headers.Get("task").Exists() }
+
+// plainBody returns the body as its serializer wrote it. It returns nil if the body is damaged, or is compressed with a
+// method other than zlib and bzip2. It returns [ErrTooLarge] if the body expands beyond limit bytes.
+func (e envelope) plainBody(limit int64) (body []byte, err error) {
+	var plain io.Reader
+	switch e.headers.Get("compression").Str {
+	case "":
+		return e.body, nil
+	case "application/x-gzip": // kombu's name for zlib
+		plain, err = zlib.NewReader(bytes.NewReader(e.body))
+	case "application/x-bz2":
+		plain = bzip2.NewReader(bytes.NewReader(e.body))
+	}
+	if plain != nil && err == nil {
 		body, err = io.ReadAll(io.LimitReader(plain, limit+1))
 	}
 	switch {
@@ -82,19 +101,18 @@ func CeleryBody(payload []byte, limit int64) ([]byte, error) {
 	return body, nil
 }
 
-func celeryArguments(payload, body []byte) (parts [][]byte, complete bool) {
-	fields := gjson.GetBytes(payload, "headers")
-	isJSON := gjson.GetBytes(payload, "content-type").Str == "application/json" && body != nil || gjson.ValidBytes(body)
-	switch isTask := fields.Get("task").Exists(); {
+func celeryArguments(e envelope, body []byte) (parts [][]byte, complete bool) {
+	isJSON := gjson.GetBytes(e.payload, "content-type").Str == "application/json" && body != nil || gjson.ValidBytes(body)
+	switch isTask := e.hasTaskHeaders(); {
 	case isTask && isJSON:
 		parts = rawOf(gjson.GetManyBytes(body, "0", "1")...)
 		if bytes.Contains(body, []byte(`"__type__"`)) { // kombu writes a UUID without its hyphens
-			printed, _ := printedArguments(fields)
+			printed, _ := printedArguments(e.headers)
 			parts = append(parts, printed...)
 		}
 		return parts, true
 	case isTask:
-		return printedArguments(fields)
+		return printedArguments(e.headers)
 	case isJSON && hasMember(body, "task"): // Celery's protocol 1
 		return rawOf(gjson.GetManyBytes(body, "args", "kwargs")...), true
 	}

@@ -2,84 +2,36 @@ package repair
 
 import (
 	"context"
-	"encoding/base64"
 	"maps"
 	"slices"
-	"strings"
 	"time"
-
-	"github.com/tidwall/gjson"
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/internal/base/taskpayload"
 	"github.com/fairlead/fairlead/internal/nats/headers"
 )
 
-// task is what a rerun needs to know of a Celery task or an Active Job. The agent reads it from the payload, so that it also holds
-// for released adapters. It is the zero value for any other payload.
-type task struct {
-	id      string
-	tries   int64     // how many tries came before this one
-	expires time.Time // after this time, a Celery worker discards the task
-	resumed bool      // an Active Job that goes on from a step or a cursor
-	celery  bool
-	// callbacks has a task id for each chord that a Celery task belongs to. An id is "" if the agent cannot read it.
-	callbacks []string
-	// followers has the ids of the Celery tasks that this one sends when it succeeds: its chain and its links.
-	followers []string
-}
-
-func readTask(payload []byte) task {
-	if gjson.GetBytes(payload, "job_class").Exists() {
-		job := gjson.ParseBytes(payload)
-		// A continuation keeps its progress in the first two fields, and job-iteration in the third.
-		resumed := job.Get("continuation.completed.0").Exists() || job.Get("continuation.current").IsArray() || job.Get("cursor_position").Type != gjson.Null
-		return task{id: strings.Clone(job.Get("job_id").Str), tries: job.Get("executions").Int(), resumed: resumed}
-	}
-	if !taskpayload.IsCelery(payload) {
-		return task{}
-	}
-	body, _ := base64.StdEncoding.DecodeString(gjson.GetBytes(payload, "body").Str)
-	fields, workflow := gjson.GetBytes(payload, "headers"), gjson.GetBytes(body, "2")
-	if !fields.Get("task").Exists() { // Celery's protocol 1 has its fields in the body
-		fields = gjson.ParseBytes(body)
-		workflow = fields
-	}
-	t := task{id: strings.Clone(fields.Get("id").Str), tries: fields.Get("retries").Int(), celery: true, callbacks: []string{""}}
-	if gjson.ValidBytes(body) { // it may also be pickled or compressed
-		t.callbacks, t.followers = chordCallbacks(workflow), followersIn(workflow)
-	} else {
-		t.followers = followersOfEncoded(payload)
-	}
-	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04:05"} { // Celery's default time zone is UTC
-		if expires, err := time.Parse(layout, fields.Get("expires").Str); err == nil {
-			t.expires = expires
-		}
-	}
-	return t
-}
-
 // markCopy returns the application headers for the copy of a job that has the given ones.
-func (t task) markCopy(original map[string]string) map[string]string {
-	if !t.celery {
+func markCopy(t taskpayload.Task, original map[string]string) map[string]string {
+	if !t.Celery {
 		return original
 	}
 	marked := map[string]string{}
 	maps.Copy(marked, original)
 	marked[api.RerunHeader] = api.RerunChecked
-	if slices.Contains(t.callbacks, "") {
+	if slices.Contains(t.Callbacks, "") {
 		marked[api.RerunHeader] = api.RerunUnchecked
 	}
 	return marked
 }
 
-// check refuses a job whose copy its framework would discard, or run only in part.
-func (t task) check(job *api.Job) error {
-	if !t.expires.IsZero() && time.Now().After(t.expires) {
+// checkTask refuses a job whose copy its framework would discard, or run only in part.
+func checkTask(job *api.Job, t taskpayload.Task) error {
+	if !t.Expires.IsZero() && time.Now().After(t.Expires) {
 		return notRerunnable(job, "it is a Celery task that expired at %s, so a worker would discard it: send the task again from your app",
-			t.expires.UTC().Format(time.RFC3339))
+			t.Expires.UTC().Format(time.RFC3339))
 	}
-	if t.resumed {
+	if t.Resumed {
 		return notRerunnable(job, "it is an Active Job that was resumed, so a copy would skip its earlier steps: enqueue the job again from your app")
 	}
 	return nil
@@ -87,11 +39,11 @@ func (t task) check(job *api.Job) error {
 
 // checkRelatives refuses a job whose work its framework would count twice, which only other jobs can show. failed is the
 // result of [endedWithError].
-func (s *Service) checkRelatives(ctx context.Context, job *api.Job, own task, failed bool) error {
+func (s *Service) checkRelatives(ctx context.Context, job *api.Job, own taskpayload.Task, failed bool) error {
 	if err := s.checkRetries(ctx, job, own, failed); err != nil {
 		return err
 	}
-	return s.checkChords(ctx, job, own.callbacks)
+	return s.checkChords(ctx, job, own.Callbacks)
 }
 
 func endedWithError(job *api.Job) bool {
@@ -99,7 +51,7 @@ func endedWithError(job *api.Job) bool {
 }
 
 // checkRetries refuses a job that its framework has retried. A failed try ends as done, and its retry is a later job with the same id.
-func (s *Service) checkRetries(ctx context.Context, job *api.Job, own task, failed bool) error {
+func (s *Service) checkRetries(ctx context.Context, job *api.Job, own taskpayload.Task, failed bool) error {
 	if job.ID == "" {
 		return nil
 	}
@@ -122,11 +74,11 @@ func (s *Service) checkRetries(ctx context.Context, job *api.Job, own task, fail
 
 // isRetriedBy reports whether the next job with a job's id is its retry, and not an earlier copy or an unrelated job. A try reports
 // no error if the task asked for the retry itself, and only a delayed retry is marked as one. The payloads then decide.
-func (s *Service) isRetriedBy(ctx context.Context, own task, failed bool, next *api.Job) (bool, error) {
+func (s *Service) isRetriedBy(ctx context.Context, own taskpayload.Task, failed bool, next *api.Job) (bool, error) {
 	if next.Retry || failed {
 		return true, nil
 	}
-	if own.id == "" {
+	if own.ID == "" {
 		return false, nil
 	}
 	content, err := s.Broker.Content(ctx, &s.Queue, next)
@@ -145,6 +97,6 @@ func (s *Service) isRetriedBy(ctx context.Context, own task, failed bool, next *
 		}
 		content = new(headers.Show(input.Data, headers.Read(input.Header), s.Queue.Limits.MaxPayload))
 	}
-	other := readTask(content.Payload())
-	return other.id == own.id && other.tries > own.tries, nil
+	other := taskpayload.ReadTask(content.Payload())
+	return other.ID == own.ID && other.Tries > own.Tries, nil
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/internal/base/taskpayload"
 	"github.com/fairlead/fairlead/internal/broker"
 	"github.com/fairlead/fairlead/internal/core/history"
 	"github.com/fairlead/fairlead/internal/nats/headers"
@@ -44,7 +45,7 @@ type jobCopy struct {
 	broker.Publication
 	of       uint64 // the sequence of the done job
 	original uint64 // the same, unless that job is a copy itself
-	task     task
+	task     taskpayload.Task
 }
 
 // publication returns what to publish. Two copies with the same original and the same token are duplicates, unless that
@@ -52,7 +53,7 @@ type jobCopy struct {
 func (c *jobCopy) publication(token string) broker.Publication {
 	p, mark := c.Publication, headers.Rerun{Original: c.original, Token: token}.String()
 	p.Headers = map[string]string{headers.RerunOf: mark}
-	maps.Copy(p.Headers, c.task.markCopy(c.Headers))
+	maps.Copy(p.Headers, markCopy(c.task, c.Headers))
 	if token != "" {
 		p.Once = "rerun " + mark
 	}
@@ -153,7 +154,7 @@ func (s *Service) copyOf(job *api.Job, input *history.Input, why string) (jobCop
 	case limit > 0 && int64(len(data)) > limit:
 		return c, notRerunnable(job, "its payload has %d bytes, and limits.max_payload is now %d", len(data), limit)
 	}
-	c.task = readTask(data)
+	c.task = taskpayload.ReadTask(data)
 	c.Publication = broker.Publication{
 		Level: min(job.Priority, s.Queue.Levels-1), Key: job.Key, Weight: f.Weight, ID: f.ID, Kind: f.Kind, Lock: f.Lock, LockLimit: f.LockLimit,
 		Cost: f.Cost, Timeout: f.Timeout, ContentType: f.ContentType, Headers: f.Headers, Data: data, Compress: f.Compressed,
@@ -162,5 +163,5 @@ func (s *Service) copyOf(job *api.Job, input *history.Input, why string) (jobCop
 	if headers.DedupOf(input.Header) == api.DedupUnfinished {
 		c.Dedup = api.DedupUnfinished
 	}
-	return c, c.task.check(job)
+	return c, checkTask(job, c.task)
 }

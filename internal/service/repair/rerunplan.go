@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/internal/base/taskpayload"
 	"github.com/fairlead/fairlead/internal/core/history"
 )
 
@@ -32,7 +33,7 @@ func (s *Service) PlanRerun(ctx context.Context, q api.JobQuery, resume string) 
 		return nil, err
 	}
 	for _, f := range p.families {
-		p.decide(f, runBy[cmp.Or(f.task.id, f.id)]) // without a payload, only the job has the id
+		p.decide(f, runBy[cmp.Or(f.task.ID, f.id)]) // without a payload, only the job has the id
 	}
 	slices.SortFunc(p.plan.Skipped, func(a, b api.SkippedRerun) int { return cmp.Compare(a.Seq, b.Seq) })
 	return &p.plan, nil
@@ -60,10 +61,10 @@ type family struct {
 	latest  uint64
 	others  []uint64
 	key, id string
-	task    task   // of the latest job
-	failed  bool   // the last attempt of the latest job has an error
-	refusal error  // why the latest job cannot run again, as far as the plan knows
-	copied  uint64 // the sequence of the copy that the interrupted run has made, or 0
+	task    taskpayload.Task // of the latest job
+	failed  bool             // the last attempt of the latest job has an error
+	refusal error            // why the latest job cannot run again, as far as the plan knows
+	copied  uint64           // the sequence of the copy that the interrupted run has made, or 0
 }
 
 func (p *planner) add(job *api.Job, input *history.Input, why string) {
@@ -72,8 +73,8 @@ func (p *planner) add(job *api.Job, input *history.Input, why string) {
 	}
 	c, refusal := p.copyOf(job, input, why)
 	who := identity{original: c.original}
-	if c.task.id != "" {
-		who = identity{key: job.Key, id: job.ID, task: c.task.id}
+	if c.task.ID != "" {
+		who = identity{key: job.Key, id: job.ID, task: c.task.ID}
 	}
 	f := p.byIdentity[who]
 	if f == nil {
@@ -93,10 +94,10 @@ func (p *planner) add(job *api.Job, input *history.Input, why string) {
 func (p *planner) followChains(ctx context.Context) (runBy map[string]uint64, _ error) {
 	runBy = map[string]uint64{}
 	for _, f := range p.families {
-		if len(f.task.followers) == 0 {
+		if len(f.task.Followers) == 0 {
 			continue
 		}
-		if f.copied == 0 && f.refusal == nil && runBy[f.task.id] == 0 {
+		if f.copied == 0 && f.refusal == nil && runBy[f.task.ID] == 0 {
 			f.refusal = p.checkRelatives(ctx, &api.Job{Seq: f.latest, Key: f.key, ID: f.id}, f.task, f.failed)
 			if f.refusal != nil && !concernsOneJob(f.refusal) {
 				return nil, f.refusal
@@ -105,9 +106,9 @@ func (p *planner) followChains(ctx context.Context) (runBy map[string]uint64, _ 
 		if f.copied == 0 && f.refusal != nil {
 			continue
 		}
-		for _, id := range f.task.followers {
-			if id != f.task.id && runBy[id] == 0 {
-				runBy[id] = cmp.Or(runBy[f.task.id], f.latest)
+		for _, id := range f.task.Followers {
+			if id != f.task.ID && runBy[id] == 0 {
+				runBy[id] = cmp.Or(runBy[f.task.ID], f.latest)
 			}
 		}
 	}

@@ -1,12 +1,10 @@
-package repair
+package taskpayload
 
 import (
 	"regexp"
 	"strings"
 
 	"github.com/tidwall/gjson"
-
-	"github.com/fairlead/fairlead/internal/base/taskpayload"
 )
 
 // followersIn returns the ids of the tasks that a Celery task sends when it succeeds, directly or through others. workflow
@@ -43,18 +41,17 @@ var uuidPattern = regexp.MustCompile(`[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12
 //
 // Pickle and msgpack store an id as plain text. So any UUID counts, unless it is an argument or names an earlier task. The
 // part of a group is left alone, because its body may name its chord's callback.
-func followersOfEncoded(payload []byte) (ids []string) {
+func followersOfEncoded(e envelope) (ids []string) {
 	const maxBodyBytes = 16 << 20
-	body, _ := taskpayload.CeleryBody(payload, maxBodyBytes) // a larger body names no follower
-	fields := gjson.GetBytes(payload, "headers")
+	body, _ := e.plainBody(maxBodyBytes) // a larger body names no follower
 	switch {
 	case gjson.ValidBytes(body):
 		return followersIn(gjson.GetBytes(body, "2"))
-	case fields.Get("group").Str != "":
+	case e.headers.Get("group").Str != "":
 		return nil
 	}
 	for _, id := range uuidPattern.FindAll(body, -1) {
-		if !strings.Contains(fields.Raw, string(id)) {
+		if !strings.Contains(e.headers.Raw, string(id)) {
 			ids = append(ids, string(id))
 		}
 	}
