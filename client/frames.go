@@ -3,11 +3,11 @@ package client
 import (
 	"bytes"
 	"encoding/binary"
-	"encoding/json"
+	v1 "encoding/json"
+	"encoding/json/jsontext"
+	"encoding/json/v2"
 	"errors"
 	"fmt"
-
-	"github.com/tidwall/gjson"
 
 	"github.com/fairlead/fairlead/agent/api"
 )
@@ -22,27 +22,48 @@ var (
 	errNoToken     = errors.New("a delivery has no token")
 )
 
+// frameOptions keeps one job's odd text from failing a whole pull. For example, two header names with invalid UTF-8 can
+// arrive as the same name. Fields from a newer agent are ignored.
+var frameOptions = json.JoinOptions(jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true))
+
+// pullRecord is one frame or line of a pull response. It holds either a delivery, or the settlements that have failed.
+type pullRecord struct {
+	api.Delivery
+	Failed []api.SettleResult `json:"settle_failed"`
+}
+
+func (r *pullRecord) addTo(out *PullResult) error {
+	switch {
+	case r.Token != "":
+		out.Deliveries = append(out.Deliveries, r.Delivery)
+	case r.Failed != nil:
+		out.SettleFailed = r.Failed
+	default:
+		return errNoToken
+	}
+	return nil
+}
+
 // decodeFrames parses a pull response in the Frames format into out. The payloads share memory with body.
 func decodeFrames(body []byte, out *PullResult) error {
+	var r pullRecord // it escapes, so all frames share one
 	for len(body) > 0 {
 		meta, payload, rest, err := cutFrame(body)
 		if err != nil {
 			return err
 		}
 		body = rest
-		d := decodeDelivery(meta)
-		if d.Token == "" {
-			failed := gjson.GetBytes(meta, "settle_failed")
-			if !failed.Exists() {
-				return errNoToken
-			}
-			if err := json.Unmarshal([]byte(failed.Raw), &out.SettleFailed); err != nil {
-				return fmt.Errorf("settle_failed: %w", err)
-			}
-			continue
+		r = pullRecord{}
+		if err := json.Unmarshal(meta, &r, frameOptions); err != nil {
+			return fmt.Errorf("a frame's metadata: %w", err)
 		}
-		d.DataBase64 = payload
-		out.Deliveries = append(out.Deliveries, d)
+		if r.Headers == nil {
+			r.Headers = map[string]string{}
+		}
+		r.DataBase64 = payload
+		if err := r.addTo(out); err != nil {
+			return err
+		}
 	}
 	return nil
 }
@@ -53,20 +74,12 @@ func decodeLines(body []byte, out *PullResult) error {
 		if len(bytes.TrimSpace(text)) == 0 {
 			continue
 		}
-		var line struct {
-			api.Delivery
-			Failed []api.SettleResult `json:"settle_failed"`
-		}
-		if err := json.Unmarshal(text, &line); err != nil {
+		var r pullRecord
+		if err := v1.Unmarshal(text, &r); err != nil {
 			return err
 		}
-		switch {
-		case line.Token != "":
-			out.Deliveries = append(out.Deliveries, line.Delivery)
-		case line.Failed != nil:
-			out.SettleFailed = line.Failed
-		default:
-			return errNoToken
+		if err := r.addTo(out); err != nil {
+			return err
 		}
 	}
 	return nil
@@ -87,62 +100,4 @@ func cutFrame(b []byte) (meta, payload, rest []byte, err error) {
 	}
 	frame := b[8 : 4+length : 4+length]
 	return frame[:metaLength:metaLength], frame[metaLength:], b[4+length:], nil
-}
-
-// decodeDelivery parses the JSON metadata of a frame. It avoids encoding/json, which would double the client's work for
-// each job.
-func decodeDelivery(meta []byte) api.Delivery {
-	d := api.Delivery{Content: api.Content{Headers: map[string]string{}}}
-	gjson.ParseBytes(meta).ForEach(func(name, value gjson.Result) bool {
-		switch name.Str {
-		case "token":
-			d.Token = value.Str
-		case "queue":
-			d.Queue = value.Str
-		case "priority":
-			d.Priority = int(value.Num)
-		case "key":
-			d.Key = value.Str
-		case "seq":
-			d.Seq = value.Uint()
-		case "attempt":
-			d.Attempt = int(value.Num)
-		case "id":
-			d.ID = value.Str
-		case "kind":
-			d.Kind = value.Str
-		case "lock":
-			d.Lock = value.Str
-		case "lock_limit":
-			d.LockLimit = int(value.Num)
-		case "enqueued_at":
-			d.EnqueuedAt = value.Time()
-		case "deadline":
-			d.Deadline = value.Time()
-		case "fence":
-			d.Fence = value.Uint()
-		case "cost":
-			d.Cost = value.Int()
-		case "max_attempts":
-			d.MaxAttempts = int(value.Num)
-		case "snoozes":
-			d.Snoozes = int(value.Num)
-		case "dead_retry":
-			d.DeadRetry = value.Bool()
-		case "timeout_at":
-			d.TimeoutAt = value.Time()
-		case "give_way_at":
-			d.GiveWayAt = value.Time()
-		case "content_type":
-			d.ContentType = value.Str
-		case "headers":
-			value.ForEach(func(name, value gjson.Result) bool {
-				d.Headers[name.Str] = value.Str
-				return true
-			})
-		default: // a field from a newer agent is ignored
-		}
-		return true
-	})
-	return d
 }

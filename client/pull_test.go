@@ -135,6 +135,7 @@ func TestFramesThatLie(t *testing.T) {
 		"metadata past the end": frame(6, 3, "{}"),
 		"metadata is all ones":  frame(6, 1<<32-1, "{}"),
 		"not JSON":              frame(6, 2, "xx"),
+		"a field's wrong type":  frame(27, 23, `{"token":"a","seq":"1"}`),
 		"good, then cut off":    append(frame(19, 15, `{"token":"a12"}`), 0, 0, 0, 9),
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -147,6 +148,23 @@ func TestFramesThatLie(t *testing.T) {
 				t.Fatalf("got %+v, %v; want an error", got, err)
 			}
 		})
+	}
+}
+
+func TestAFrameMayHaveUnknownFieldsAndOddHeaders(t *testing.T) {
+	for meta, want := range map[string]map[string]string{
+		`{"token":"a","newer":{"seq":"x"}}`:                   {},
+		`{"token":"a","headers":null}`:                        {},
+		`{"token":"a","headers":{"\ufffd":"1","\ud800":"2"}}`: {"\ufffd": "2"},
+	} {
+		c, ctx := serve(t, func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("Content-Type", api.TypeFrames)
+			_, _ = w.Write(frame(uint32(4+len(meta)), uint32(len(meta)), meta))
+		})
+		got, err := c.Pull(ctx, client.PullRequest{Capsule: "c"})
+		if err != nil || len(got.Deliveries) != 1 || !reflect.DeepEqual(got.Deliveries[0].Headers, want) {
+			t.Errorf("%s: got %+v, %v", meta, got, err)
+		}
 	}
 }
 
