@@ -113,7 +113,7 @@ func (d *decoder) checkSubscribe(at string, q *Queue) {
 	d.check(q.SubscriptionBytes() > maxSubscriptionBytes, list, "the list has too many patterns that end with >: use fewer, wider patterns")
 	d.check(q.Limits.MaxMessagesPerKey > 0, at+".limits.max_messages_per_key",
 		"this limit cannot be combined with subscribe. One tenant that reaches the limit would block the events of all tenants. Use max_messages instead")
-	d.warn(q.Limits.Overflow == OverflowRing, at+".limits.overflow", "the value \"ring\" does not apply to events. A full queue does not drop jobs to make room for an event. The event waits until the queue has room")
+	d.warn(q.Limits.Overflow == OverflowRing, at+".limits.overflow", "the value \"ring\" does not apply to events. A full queue drops no job for an event. The event waits until the queue has free capacity")
 	d.warn(q.FairShare.KeyFrom != nil, at+".fair_share.key_from", "this setting does not apply to events: set the tenant's key when you emit each event")
 }
 

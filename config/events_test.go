@@ -29,7 +29,7 @@ func TestSubscribeIsChecked(t *testing.T) {
 		`subscribe: ["a.b.c.d.e.f.g.h.>"]`:                             "has 9 parts",
 		`subscribe: [` + strings.Join(many, ",") + `]`:                 "too many patterns",
 		`subscribe: [a], limits: {max_messages_per_key: 5}`:            "cannot be combined with subscribe",
-		`subscribe: [a], limits: {max_messages: 5, overflow: ring}`:    "A full queue does not drop jobs to make room for an event",
+		`subscribe: [a], limits: {max_messages: 5, overflow: ring}`:    "A full queue drops no job for an event",
 		`subscribe: [a], fair_share: {key_from: {json: tenant}}`:       "does not apply to events",
 		`subscribe: [a], sources: [{stream: FL_EVENTS, subject: a.b}]`: "own event stream",
 	} {

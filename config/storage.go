@@ -26,7 +26,7 @@ func (d *decoder) checkStorageShares(at string, q *Queue) {
 			"the stream of %s has no limit, so one tenant can fill NATS, unless the account requires sizes: set %s", store.holds, store.size)
 	}
 	d.warn(q.DeadLetters.Enabled && q.DeadLetters.Overflow == "" && q.Storage.DeadLetterBytes > 0 && d.isValid(at+".dead_letters.overflow"), setting,
-		"failed jobs pile up in the queue once their dead letters have no room: set dead_letters: {overflow: ring} to drop those older than a week, or overflow: wait to keep all")
+		"failed jobs pile up in the queue once the stream of dead letters is full: set dead_letters: {overflow: ring} to drop dead letters older than a week, or overflow: wait to keep them all")
 }
 
 // largestKeptPayload is about the largest payload that the history can keep on a NATS server with the default max_payload of

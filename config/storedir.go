@@ -20,7 +20,7 @@ func (d *decoder) resolveStoreDir(e *Embedded) {
 	streams, _ := os.ReadDir(filepath.Join(e.StoreDir, "jetstream", "$G", "streams")) // a folder that cannot be read is no store to use
 	old, _ := filepath.Abs(e.StoreDir)                                                // only the message needs these two
 	resolved, _ := filepath.Abs(beside)
-	d.check(len(streams) > 0, "nats.embedded.store_dir", "a relative path starts at the folder of this file, and so means %s. But the working folder has a store in %s. "+
+	d.check(len(streams) > 0, "nats.embedded.store_dir", "a relative path starts at the folder of the configuration file, so this one means %s. But the working folder has a store in %s. "+
 		"Write the full path of the store that you want, or move that store", resolved, old)
 	e.StoreDir = beside
 }

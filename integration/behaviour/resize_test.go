@@ -219,7 +219,7 @@ func TestResizeAdviceForSchedulesThatDoNotFit(t *testing.T) {
 			t.Fatal(err)
 		}
 		harness.Equal(t, "the status", answer.StatusCode, 503)
-		harness.WantText(t, string(text), `"reason":"store_full"`, "JetStream has no room for storage.schedule_bytes")
+		harness.WantText(t, string(text), `"reason":"store_full"`, "JetStream has no capacity for storage.schedule_bytes")
 	})
 }
 

@@ -116,7 +116,7 @@ func TestARetryThatFindsNoRoomStaysDelayed(t *testing.T) {
 	withSteps(t, "limits: {max_messages: 70}", func(t *testing.T, q *harness.TrackedQueue) {
 		a := q.Member
 		a.BatchText("q", []byte(strings.Repeat(`{"data":"","delay":"1h","headers":{"x-fairlead-retry":"1"}}`+"\n", 72)))
-		harness.WantText(t, a.MustRun("wake", "q", "--all"), "woke 70 jobs", "no room")
+		harness.WantText(t, a.MustRun("wake", "q", "--all"), "woke 70 jobs", "no capacity")
 		a.MustRun("purge", "q", "--yes")
 		harness.WantText(t, a.MustRun("wake", "q", "--all"), "woke 2 jobs")
 	})

@@ -42,7 +42,7 @@ var (
 	ErrDeadLettersFull = errors.New("their stream is full, so failed jobs stay in the queue. " +
 		"Raise storage.dead_letter_bytes, run fairlead dead purge, or set dead_letters: {overflow: ring}")
 	// ErrRingFull says that a dead letter has to wait, because a full ring has none that is old enough to be dropped.
-	ErrRingFull = errors.New("the ring of dead letters is full")
+	ErrRingFull = errors.New("the stream of dead letters is full")
 	// ErrDeadLetterShare says that a dead letter has to wait, because its tenant holds its share of the stream.
 	ErrDeadLetterShare = errors.New("the tenant holds its share of the dead letters")
 )

@@ -168,7 +168,7 @@ func (a *app) retryDead(ctx context.Context, c *client.Client, queue string, r a
 			break
 		}
 		if full {
-			a.warnf("the remaining dead letters were not retried: run the command again when the queue has room")
+			a.warnf("the remaining dead letters were not retried: run the command again when the queue has free capacity")
 			break
 		}
 	}

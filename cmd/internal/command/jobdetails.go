@@ -52,7 +52,7 @@ func formatPause(j *api.Job) string {
 	case api.PauseBudget:
 		return "until the budget allows its next step"
 	case api.PauseStorage:
-		return "until there is room for its next step"
+		return "until there is capacity to store its next step"
 	case api.PauseGiveWay:
 		return "to give way to another job"
 	case api.PauseStopping:

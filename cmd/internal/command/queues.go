@@ -114,7 +114,7 @@ func printQueue(w io.Writer, q *api.QueueStatus) {
 		fmt.Fprintf(w, "failed jobs that wait to become dead letters: %d\n", q.FailedWaiting)
 	}
 	if q.DeadDropped > 0 {
-		fmt.Fprintf(w, "dead letters dropped to make room, since the leader's agent started: %d\n", q.DeadDropped)
+		fmt.Fprintf(w, "dead letters dropped to free capacity, since the leader's agent started: %d\n", q.DeadDropped)
 	}
 	if q.Subscription != nil {
 		fmt.Fprintf(w, "events: %s\n", printable(subscriptionLine(q.Subscription)))

@@ -113,7 +113,7 @@ func (r *bulkRerun) copyAll(ctx context.Context, seqs []uint64) error {
 	defer func() { _ = bar.Finish() }()
 	for batch := range slices.Chunk(seqs, api.MaxRerunBatch) {
 		if err := r.copyBatch(ctx, batch); err != nil {
-			return fmt.Errorf("stopped with %d of %d copies confirmed: %w. To go on without a second copy, %s",
+			return fmt.Errorf("stopped with %d of %d copies confirmed: %w. To continue where it stopped, %s",
 				len(r.result.Jobs), len(seqs), cmp.Or(context.Cause(ctx), err), advice)
 		}
 		_ = bar.Add(len(batch))

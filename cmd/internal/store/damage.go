@@ -111,7 +111,7 @@ func (d *Damage) Repairable() error {
 	switch d.Kind {
 	case UnknownFormat:
 		return fmt.Errorf("store: the format of %s is unknown, so a repair could destroy intact messages. If a newer nats-server wrote the file, "+
-			"upgrade Fairlead. Otherwise restore a backup, or give up the file's messages: move the file out of the store, and repair again", d.File)
+			"upgrade Fairlead. Otherwise restore a backup, or accept the loss of the file's messages: move the file out of the store, and repair again", d.File)
 	case BadSettings:
 		return fmt.Errorf("store: the settings in %s do not match their checksum, and wrong limits could make the server drop messages. "+
 			"Restore a backup, or correct the settings, delete %s and repair again", d.File, settingsSumFile)

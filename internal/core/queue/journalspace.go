@@ -53,7 +53,7 @@ func (q *Queue) JournalProblem() string {
 	if 2*q.jobs.Count(jobs.GivenUp) > len(q.state.Back) {
 		command = "dead purge"
 	}
-	return fmt.Sprintf("the journal has no room for more jobs that run, sleep, retry or wait to become dead letters, so no new job starts. "+
+	return fmt.Sprintf("the journal has no capacity for more jobs that run, sleep, retry or wait to become dead letters, so no new job starts. "+
 		"Raise storage.journal_bytes, or run fairlead %s %s", command, q.def.Name)
 }
 

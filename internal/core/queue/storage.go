@@ -45,11 +45,11 @@ var sharedStores = [...]struct {
 	{api.StoreDead, "dead letters", "Retry them, run fairlead dead purge %s --key %s, raise storage.dead_letter_bytes, or set dead_letters: {overflow: ring}", false},
 	{api.StoreSteps, "steps", "If its jobs do not end, raise storage.step_bytes, or run fairlead purge %[1]s --key %[2]s. Dead letters keep their steps until you run fairlead dead purge %[1]s --key %[2]s", true},
 	{api.StoreRetrying, "jobs that sleep or retry", "If they do not end, raise limits.max_retrying and storage.journal_bytes, or run fairlead purge %s --key %s", true},
-	{api.StoreJournal, "the states of jobs", "Raise storage.journal_bytes, or run fairlead purge %[1]s --key %[2]s. If its failed jobs wait for room, run fairlead dead purge %[1]s --key %[2]s", true},
+	{api.StoreJournal, "the states of jobs", "Raise storage.journal_bytes, or run fairlead purge %[1]s --key %[2]s. If its failed jobs are waiting to become dead letters, run fairlead dead purge %[1]s --key %[2]s", true},
 }
 
 // failedJobsAdvice replaces the advice about the store of jobs when workers would not help.
-const failedJobsAdvice = "Most of them have failed, and wait for room among the dead letters. " +
+const failedJobsAdvice = "Most of them have failed, and are waiting for capacity in the stream of dead letters. " +
 	"Run fairlead dead retry %[1]s --all --key %[2]s or fairlead dead purge %[1]s --key %[2]s, or raise storage.dead_letter_bytes"
 
 // These constants index sharedStores.
@@ -230,7 +230,7 @@ func (q *Queue) explainShare(key string, store int, pressure storage.Pressure) s
 	case s.holdsStarts:
 		effect = "it starts one new job a second"
 	case s.name == api.StoreDead:
-		effect = "its failed jobs stay in the queue until there is room"
+		effect = "its failed jobs stay in the queue until capacity is free"
 	case s.name == api.StoreJobs && q.def.Limits.Overflow == config.OverflowRing:
 		effect = "its new jobs evict its older ones"
 	}
@@ -279,6 +279,6 @@ func (q *Queue) StepRoomWarning() string {
 	if !q.isOutOfStepRoom() {
 		return ""
 	}
-	return fmt.Sprintf("jobs are paused until there is room for their steps. Raise storage.step_bytes, or the storage of NATS if that is full. "+
-		"To free room, run fairlead dead purge %[1]s, or fairlead purge %[1]s", q.def.Name)
+	return fmt.Sprintf("jobs are paused until there is capacity to store their steps. Raise storage.step_bytes, or the storage of NATS if that is full. "+
+		"To free capacity, run fairlead dead purge %[1]s, or fairlead purge %[1]s", q.def.Name)
 }

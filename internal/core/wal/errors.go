@@ -31,6 +31,6 @@ var (
 	errSilent   = errors.New("JetStream has not answered")
 	errDeleted  = errors.New("the queue's journal is gone. The agent is rebuilding it from the job states in memory")
 	errPurged   = errors.New("the queue's journal was purged. The agent is rebuilding it from the job states in memory")
-	errEmptied  = errors.New("the queue's journal reached its limit. To make room, the agent is replacing its old records with a snapshot")
+	errEmptied  = errors.New("the queue's journal reached its limit. To free capacity, the agent is replacing its old records with a snapshot")
 	errNoStream = errors.New("the journal does not exist")
 )

@@ -21,7 +21,7 @@ const (
 )
 
 // errNoRoom means that a job was not tried, because max_bytes has just refused a job of about its size or smaller.
-var errNoRoom = errors.New("a delayed job is due, but the queue has no room for it")
+var errNoRoom = errors.New("a delayed job is due, but the queue has no capacity for it")
 
 // queuedSize returns how many bytes JetStream counts for m in the queue's stream.
 func queuedSize(m *nats.Msg) int64 { return int64(m.Size()) + wire.StoredOverhead }

@@ -51,7 +51,7 @@ func (s *Streams) adviseSize(ctx context.Context, a account, changes []change) s
 	c := s.sizedConfig()
 	for size := int64(largestAdvisedSize); c != nil && size >= config.MinQueueSize; size /= 2 {
 		if lowered, differs := withSize(c, changes, size); differs && len(s.checkRoom(ctx, a, lowered)) == 0 {
-			return fmt.Sprintf("NATS has no room for the streams of these queues. Write \"storage: {size: %s}\" under defaults and in each queue "+
+			return fmt.Sprintf("NATS has too little storage for the streams of these queues. Write \"storage: {size: %s}\" under defaults and in each queue "+
 				"that has a larger size, or raise the storage limit in NATS%s", formatPowerOfTwo(size), s.describeUnused(ctx))
 		}
 	}

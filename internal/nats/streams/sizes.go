@@ -86,7 +86,7 @@ func lacksRoom(err error) bool {
 func (s *Streams) ensureOnDemand(ctx context.Context, p plan) error {
 	err := s.ensure(ctx, p)
 	if lacksRoom(err) {
-		return wire.Explain(wire.ErrStoreFull, "JetStream has no room for %s. Give it more storage, or lower that size: %w", p.size.setting, err)
+		return wire.Explain(wire.ErrStoreFull, "JetStream has no capacity for %s. Give it more storage, or lower that size: %w", p.size.setting, err)
 	}
 	return err
 }
@@ -132,7 +132,7 @@ func (z size) explain(err error, asked int64) error {
 	case asked <= 0:
 		return fmt.Errorf("%w. Other streams have taken the space: lower %s", err, others)
 	}
-	return fmt.Errorf("%w. NATS reserves the whole size of each stream, and has no room for this one: lower %s. You can also lower the other streams' sizes, which are %s", err, z.setting, others)
+	return fmt.Errorf("%w. NATS reserves the whole size of each stream, and has no capacity for this one: lower %s. You can also lower the other streams' sizes, which are %s", err, z.setting, others)
 }
 
 // Expect tells s which queues are configured. The list is used in two ways. Default stream sizes are chosen so that the

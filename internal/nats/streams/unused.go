@@ -35,7 +35,7 @@ func (s *Streams) describeUnused(ctx context.Context) string {
 	if more := len(unused) - len(named); more > 0 {
 		named = append(named, fmt.Sprintf("and %d more", more))
 	}
-	return ". These streams of Fairlead reserve room, but this configuration does not use them: " + strings.Join(named, ", ") +
+	return ". These streams of Fairlead reserve storage, but this configuration does not use them: " + strings.Join(named, ", ") +
 		". If no other app does, delete them with nats stream rm"
 }
 

@@ -163,6 +163,6 @@ func (r *rounds) advice() string {
 	case r.hold.err != nil:
 		return "The agents could not be asked to keep finished jobs: " + r.hold.err.Error()
 	}
-	return "The queue may be so full that its publishers need the room of finished jobs. " +
+	return "The queue may be so full that its publishers need the capacity that finished jobs use. " +
 		"Dead letters can also be removed by dead_letters.max_per_key. Raise the queue's limits, or back up at a quieter time"
 }

@@ -107,11 +107,11 @@ func Compare(q config.Queue, record []byte) string {
 		return inForce
 	}
 	if d.problem != "" {
-		return fmt.Sprintf("%s, and this version of Fairlead cannot use that definition (%s). An agent that loads this file uses the file's definition instead", inForce, d.problem)
+		return fmt.Sprintf("%s, and this version of Fairlead cannot use that definition (%s). An agent that loads this configuration uses its own definition instead", inForce, d.problem)
 	}
-	differ := fmt.Sprintf("%s; the file, revision %d, differs in: %s", inForce, q.Revision, abbreviateList(differences(q, d.queue)))
+	differ := fmt.Sprintf("%s; this configuration, revision %d, differs in: %s", inForce, q.Revision, abbreviateList(differences(q, d.queue)))
 	if q.Revision > d.stamp.Revision {
-		return differ + ". The file's definition takes effect as soon as an agent loads the file"
+		return differ + ". This configuration takes effect as soon as an agent loads it"
 	}
-	return fmt.Sprintf("%s. The file's definition takes effect when no running agent has the other definition. To apply the file sooner, raise the file's revision above %d", differ, d.stamp.Revision)
+	return fmt.Sprintf("%s. This configuration takes effect when no running agent has the other definition. To apply it sooner, raise the queue's revision above %d", differ, d.stamp.Revision)
 }

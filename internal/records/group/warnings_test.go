@@ -20,7 +20,7 @@ func TestCompare(t *testing.T) {
 		want   []string // nil: they say the same
 	}{
 		"the same": {record(func(*config.Queue) {}), nil},
-		"older":    {record(func(q *config.Queue) { q.Revision, q.StarvationGuard = 1, 7 }), []string{"revision 1 set by a1", "revision 2, differs in: starvation_guard", "as soon as an agent loads the file"}},
+		"older":    {record(func(q *config.Queue) { q.Revision, q.StarvationGuard = 1, 7 }), []string{"revision 1 set by a1", "revision 2, differs in: starvation_guard", "as soon as an agent loads it"}},
 		"equal":    {record(func(q *config.Queue) { q.StarvationGuard = 5 }), []string{"differs in: starvation_guard", "when no running agent has", "above 2"}},
 		"newer":    {record(func(q *config.Queue) { q.Revision = 7 }), []string{"revision 7 set by a1", "differs in: revision", "above 7"}},
 		"unusable": {[]byte("{"), []string{"cannot use that definition", "an unknown agent"}},

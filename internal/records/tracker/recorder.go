@@ -415,7 +415,7 @@ func (t *Tracker) freeHistorySpace() {
 	t.recorder.shrunkAt = time.Now()
 	go func() {
 		if err := t.halveHistory(); err != nil {
-			t.Warn("the store is full, and the history cannot be trimmed to make room", "queue", t.name, "error", err)
+			t.Warn("JetStream's storage is full, and the history cannot be trimmed to free any", "queue", t.name, "error", err)
 		}
 	}()
 }

@@ -71,7 +71,7 @@ func Schedule(def *config.Queue, err error) error {
 			"this tenant already has the maximum of %d schedules in queue %s: delete one, or raise limits.max_schedules_per_key", def.Limits.MaxSchedulesPerKey, def.Name)}
 	case errors.Is(err, wire.ErrQueueFull):
 		return &api.Error{Code: api.CodeQueueFull, Reason: "schedule_bytes", Message: fmt.Sprintf(
-			"queue %s has no room for more schedules: delete some schedules, or raise storage.schedule_bytes", def.Name)}
+			"queue %s has no capacity for more schedules: delete some schedules, or raise storage.schedule_bytes", def.Name)}
 	case errors.Is(err, wire.ErrTooLarge):
 		return tooLargeForServer(err)
 	case errors.Is(err, wire.ErrOutcomeUnknown):

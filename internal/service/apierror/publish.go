@@ -31,7 +31,7 @@ func Publish(queue string, err error) error {
 			"this tenant holds its share of the storage for %s in queue %s (fair_share.storage). Publish again when some of its jobs %s", what, queue, advice)}
 	case isFull && errors.As(err, new(*delays.FullError)):
 		return &api.Error{Code: api.CodeQueueFull, Reason: full.Reason, Message: fmt.Sprintf(
-			"the stream of delayed jobs of queue %s has no room for this job (%s). Publish the job again later, or raise that stream's limit", queue, full.Reason)}
+			"the stream of delayed jobs of queue %s has no capacity for this job (%s). Publish the job again later, or raise that stream's limit", queue, full.Reason)}
 	case isFull:
 		return &api.Error{Code: api.CodeQueueFull, Reason: full.Reason, Message: fullMessage(queue, full.Reason)}
 	case errors.Is(err, wire.ErrTooLarge):
@@ -60,7 +60,7 @@ func fullMessage(queue, reason string) string {
 		return fmt.Sprintf("queue %s is full (%s), and every waiting job has a higher priority than this one. Publish the job again later, or with a higher priority", queue, reason)
 	}
 	if reason == "max_bytes" {
-		return fmt.Sprintf("queue %s has no room for this job (%s). Publish again later. If the job is larger than the whole limit, raise the limit", queue, reason)
+		return fmt.Sprintf("queue %s has no capacity for this job (%s). Publish again later. If the job is larger than the whole limit, raise the limit", queue, reason)
 	}
 	return fmt.Sprintf("queue %s is full (%s): publish again later, or raise the limit", queue, reason)
 }

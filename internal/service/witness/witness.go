@@ -141,5 +141,5 @@ func (w *Witness) Loss() (noticed time.Time, warning string) {
 	}
 	return l.Noticed, fmt.Sprintf("NATS has lost the coordination bucket that this agent used before %s. If it came back with an empty store, "+
 		"all earlier jobs are lost too. Check the server's volume and the agent's account, or restore a backup. "+
-		`To go on without those jobs, run "fairlead store accept-loss --config FILE"`, l.Noticed.Format(time.RFC3339))
+		`To continue without those jobs, run "fairlead store accept-loss --config FILE"`, l.Noticed.Format(time.RFC3339))
 }
