@@ -32,7 +32,7 @@ type pullingWorker struct {
 func startPullingWorker(t *testing.T) *pullingWorker {
 	t.Helper()
 	w := &pullingWorker{t: t, pulls: make(chan heldPull, 9), started: make(chan string, 9), settled: make(chan string, 9), ends: map[string]chan struct{}{}}
-	for _, name := range strings.Fields("a b c d e") {
+	for name := range strings.FieldsSeq("a b c d e") {
 		w.ends[name] = make(chan struct{})
 	}
 	c, _ := serve(t, w.serve)

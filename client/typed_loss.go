@@ -124,8 +124,8 @@ func isProtobufBookkeeping(t reflect.Type, field string) bool {
 
 // hasOnlyHiddenFields reports whether JSON writes the struct type t as {}, because none of its fields is exported.
 func hasOnlyHiddenFields(t reflect.Type) bool {
-	for i := range t.NumField() {
-		if !isHidden(t.Field(i)) {
+	for field := range t.Fields() {
+		if !isHidden(field) {
 			return false
 		}
 	}

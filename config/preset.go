@@ -66,7 +66,7 @@ var streamParts = []struct {
 // valid size.
 func (d *decoder) sizesFor(q *yaml.Node) *yaml.Node {
 	written := find(q, "storage", "size")
-	size, err := queueField.child("storage").child("size").parseValue(value{Node: yaml.Node{Kind: yaml.ScalarNode, Value: d.textOf(written)}}, nil)
+	size, err := queueField.child("storage").child("size").parseValue(value{Kind: yaml.ScalarNode, Value: d.textOf(written)}, nil)
 	if err != nil {
 		return nil
 	}

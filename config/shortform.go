@@ -49,7 +49,7 @@ func (d *decoder) readShortForm(v value, at string, f field, into reflect.Value)
 		}
 		return single
 	}
-	defaults := value{Node: yaml.Node{Kind: yaml.MappingNode}}
+	defaults := value{Kind: yaml.MappingNode}
 	on, isSwitch := readSwitch(v.Value)
 	switch word := strings.ToLower(v.Value); {
 	case f.key == "compress" && (word == "gzip" || word == "none"):

@@ -242,7 +242,7 @@ func (q *queue) peek(_ http.ResponseWriter, r *http.Request, _ []string) (any, *
 		if m.taken || m.finished || len(out.Messages) == limit || query.Has("priority") && m.Priority != level || query.Has("key") && m.Key != query.Get("key") {
 			continue
 		}
-		p := api.Peeked{Queue: q.name(), Priority: m.Priority, Key: m.Key, Seq: m.Seq, ID: m.ID, Kind: m.Kind, EnqueuedAt: m.EnqueuedAt, Content: api.Content{Headers: m.Headers}}
+		p := api.Peeked{Queue: q.name(), Priority: m.Priority, Key: m.Key, Seq: m.Seq, ID: m.ID, Kind: m.Kind, EnqueuedAt: m.EnqueuedAt, Headers: m.Headers}
 		p.Lock, p.LockLimit = m.Lock, m.LockLimit
 		p.Data, p.DataBase64 = api.Text(m.DataBase64)
 		out.Messages = append(out.Messages, p)

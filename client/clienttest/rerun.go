@@ -120,10 +120,11 @@ func (q *queue) copyJob(in api.RerunRequest) (_ *api.Rerun, fault *api.Error) {
 		return &api.Rerun{Queue: q.name(), Of: original.Seq, Seq: earlier, Duplicate: true}, nil
 	}
 	past := history{timeout: original.timeout, original: first, rerunToken: in.Token}
-	again := &Message{Weight: original.Weight, dedup: api.DedupNone, history: past, Delivery: api.Delivery{
+	again := &Message{
+		Weight: original.Weight, dedup: api.DedupNone, history: past,
 		Priority: original.Priority, Key: original.Key, ID: original.ID, Kind: original.Kind, Lock: original.Lock, LockLimit: original.LockLimit,
 		Cost: original.Cost, Content: original.Content,
-	}}
+	}
 	again.Headers = maps.Clone(original.Headers)
 	if original.dedup == api.DedupUnfinished {
 		again.dedup = api.DedupUnfinished

@@ -166,10 +166,10 @@ func (q *queue) publish(w http.ResponseWriter, r *http.Request, _ []string) (any
 	}
 	key, _ := url.PathUnescape(r.Header.Get(api.HeaderKey))
 	weight, _ := strconv.ParseFloat(r.Header.Get(api.HeaderWeight), 64)
-	m := &Message{Weight: weight, Delivery: api.Delivery{
-		Priority: level, Key: key, ID: r.Header.Get(api.HeaderID),
-		Content: api.Content{ContentType: r.Header.Get("Content-Type"), DataBase64: data, Headers: map[string]string{}},
-	}}
+	m := &Message{
+		Weight: weight, Priority: level, Key: key, ID: r.Header.Get(api.HeaderID),
+		ContentType: r.Header.Get("Content-Type"), DataBase64: data, Headers: map[string]string{},
+	}
 	if bad := m.setCostAndTimeout(r.Header.Get(api.HeaderCost), r.Header.Get(api.HeaderTimeout)); bad != nil {
 		return nil, bad
 	}
@@ -237,9 +237,9 @@ func (q *queue) batchLine(line []byte) api.BatchResult {
 		text = string(data)
 	}
 	weight, _ := strconv.ParseFloat(strings.Trim(string(in.Weight), `"`), 64)
-	m := &Message{Weight: weight, Delivery: api.Delivery{
-		Priority: level, Key: in.Key, ID: in.ID, Content: api.Content{ContentType: in.ContentType, DataBase64: []byte(text), Headers: map[string]string{}},
-	}}
+	m := &Message{
+		Weight: weight, Priority: level, Key: in.Key, ID: in.ID, ContentType: in.ContentType, DataBase64: []byte(text), Headers: map[string]string{},
+	}
 	for name, value := range in.Headers {
 		m.Headers[strings.ToLower(name)] = value
 	}

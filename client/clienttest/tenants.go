@@ -73,7 +73,7 @@ func (q *queue) tenant(_ http.ResponseWriter, _ *http.Request, names []string) (
 	plan := q.planLocked(key)
 	t := api.Tenant{
 		Queue: q.name(), PlanFrom: plan.From, Budgets: []api.Budget{}, HeldBack: []api.HeldBack{},
-		KeyStat: api.KeyStat{Key: key, Plan: plan.Plan, Weight: 1, From: api.WeightMessages, Paused: q.controls.pausedKeys[key]},
+		Key: key, Plan: plan.Plan, Weight: 1, From: api.WeightMessages, Paused: q.controls.pausedKeys[key],
 	}
 	if weight, ok := q.controls.weight[key]; ok {
 		t.Weight, t.From = weight, api.WeightOverride

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"net/http"
 	"slices"
 	"time"
@@ -174,8 +175,6 @@ func (h *holds) update(now time.Time, retried []scope, refusals []refusal) (repo
 		delete(h.byScope, s)
 		h.nextRetry = now.Add(pollInterval)
 	}
-	for s, held := range renewed {
-		h.byScope[s] = held
-	}
+	maps.Copy(h.byScope, renewed)
 	return reports
 }

@@ -24,7 +24,7 @@ func TestABuildNeedsOnlyTheToolsOfItsLanguage(t *testing.T) {
 		{"python3", "windows/amd64", "python", `there is no platform "windows/amd64"`},
 	} {
 		path := t.TempDir()
-		for _, tool := range strings.Fields(c.tools) {
+		for tool := range strings.FieldsSeq(c.tools) {
 			check(t, os.WriteFile(filepath.Join(path, tool), nil, 0o755))
 		}
 		t.Setenv("PATH", path)

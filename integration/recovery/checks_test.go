@@ -176,7 +176,7 @@ const ms = time.Millisecond
 // message that is left and a dead one.
 func validRecord() (*record, finalState) {
 	r := &record{Cuts: []cut{{"one", 90 * ms}}}
-	for _, id := range strings.Split("abcdefg", "") {
+	for id := range strings.SplitSeq("abcdefg", "") {
 		r.Stored = append(r.Stored, stored{"q", id})
 	}
 	for i, h := range []handover{

@@ -66,7 +66,7 @@ func residentMiB(t *testing.T, a *harness.Agent) int {
 	if err != nil {
 		t.Skip("no /proc here: ", err)
 	}
-	for _, line := range strings.Split(string(text), "\n") {
+	for line := range strings.SplitSeq(string(text), "\n") {
 		if value, ok := strings.CutPrefix(line, "VmRSS:"); ok {
 			kib, err := strconv.Atoi(strings.TrimSpace(strings.TrimSuffix(strings.TrimSpace(value), "kB")))
 			if err != nil {

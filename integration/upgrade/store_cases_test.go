@@ -95,7 +95,7 @@ func operateWith(t *testing.T, binary string, a *harness.Agent, args ...string) 
 
 // write lets the program of a commit leave its data, and stops the server. So the reader gets only what is in the files.
 func (c storeCase) write(t *testing.T, server *harness.NATSServer, commit string) *stage {
-	s := &stage{t: t, server: server, id: "writer", commit: commit, notes: notes{Numbers: map[string]uint64{}}}
+	s := &stage{t: t, server: server, id: "writer", commit: commit, Numbers: map[string]uint64{}}
 	if c.embedded {
 		s.dir = harness.TempDir(t)
 	}

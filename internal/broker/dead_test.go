@@ -275,7 +275,7 @@ func TestMessagesDieThroughAnOutage(t *testing.T) {
 		r.backlog(n, "p0.a")
 		answers := make(chan queue.Status, n)
 		for i, m := range r.take(n) {
-			x := queue.Settlement{Seq: m.Seq, Delivery: journal.Delivery{Boot: m.Boot, Take: m.Take}, Result: queue.Reject, Reason: "boom"}
+			x := queue.Settlement{Seq: m.Seq, Boot: m.Boot, Take: m.Take, Result: queue.Reject, Reason: "boom"}
 			r.seat().Post(func(m *leader.Member) { m.Settle([]queue.Settlement{x}, func(st []queue.Status) { answers <- st[0] }) })
 			if i == n/2 {
 				s.stop()
@@ -313,7 +313,7 @@ func TestTheConnectionBreaksUnderADeadLetter(t *testing.T) {
 			t.Fatal(err)
 		}
 		answer := make(chan queue.Status, 1)
-		x := queue.Settlement{Seq: m.Seq, Delivery: journal.Delivery{Boot: m.Boot, Take: m.Take}, Result: queue.Reject, Reason: "boom"}
+		x := queue.Settlement{Seq: m.Seq, Boot: m.Boot, Take: m.Take, Result: queue.Reject, Reason: "boom"}
 		r.seat().Post(func(m *leader.Member) { m.Settle([]queue.Settlement{x}, func(st []queue.Status) { answer <- st[0] }) })
 		wait(t, written, "the write of the dead letter")
 		s.stop()

@@ -112,7 +112,7 @@ func Referred(boot, reference string) (*Message, bool) {
 	}
 	take, _ := strconv.ParseUint(parts[1], 36, 64)
 	seq, _ := strconv.ParseUint(parts[2], 36, 64)
-	m := &Message{Queue: parts[3], Seq: seq, Boot: boot, Take: take, Fields: headers.Fields{Headers: map[string]string{}}, Attempt: 1}
+	m := &Message{Queue: parts[3], Seq: seq, Boot: boot, Take: take, Headers: map[string]string{}, Attempt: 1}
 	// Encoding the reference again detects invalid numbers and other spellings of them.
 	return m, string(m.AppendReference(nil)) == reference
 }

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/internal/broker/lanes"
-	"github.com/fairlead/fairlead/internal/core/journal"
 	"github.com/fairlead/fairlead/internal/core/queue"
 	"github.com/fairlead/fairlead/internal/leader"
 	"github.com/fairlead/fairlead/internal/testkit/bubble"
@@ -103,7 +102,7 @@ func TestANewVersionIsNoDuplicateOfItself(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		r := newRig(t, nil)
 		p := Publication{Level: 1, Key: "acme", ID: "doc", Data: []byte("new"), Replace: true}
-		write := queue.Replacement{ID: "acme:doc", Newest: journal.Newest{Turn: 1, Since: time.Now()}}
+		write := queue.Replacement{ID: "acme:doc", Turn: 1, Since: time.Now()}
 		var receipts [2]Receipt
 		for i := range receipts {
 			once := write

@@ -15,7 +15,8 @@ import (
 	"github.com/fairlead/fairlead/internal/testkit/bubble"
 )
 
-func level(n int) *int { return &n }
+//go:fix inline
+func level(n int) *int { return new(n) }
 
 // withSources gives a queue sources.
 func withSources(sources ...config.Source) func(*config.Queue) {
@@ -77,7 +78,7 @@ func TestSources(t *testing.T) {
 		r.emit("plain", "3")
 		r.publish(1, "x", "stored after the events, before the source")
 		q := r.q
-		withSources(config.Source{Stream: "EVENTS", Subject: "events.*.>", Key: "{{wildcard(1)}}", Priority: level(0)}, config.Source{Stream: "PLAIN", Subject: "plain", Key: "k.1"})(&q)
+		withSources(config.Source{Stream: "EVENTS", Subject: "events.*.>", Key: "{{wildcard(1)}}", Priority: new(0)}, config.Source{Stream: "PLAIN", Subject: "plain", Key: "k.1"})(&q)
 		r.define(q)
 		r.sourced(4)
 		if got := r.subjectCounts(); got != "d.k=2E1:1 p0.acme:1 p0.globex:1 p1.x:1" {
@@ -122,7 +123,7 @@ func TestSources(t *testing.T) {
 // Tokens that are no keys as they stand become keys, and each message comes once.
 func TestSourcedMessagesOnOddSubjects(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		r := newRig(t, withSources(config.Source{Stream: "EVENTS", Subject: "events.*.>", Key: "{{wildcard(1)}}", Priority: level(0)}))
+		r := newRig(t, withSources(config.Source{Stream: "EVENTS", Subject: "events.*.>", Key: "{{wildcard(1)}}", Priority: new(0)}))
 		r.events("EVENTS", "events.>")
 		for token, key := range map[string]string{
 			"plain": "plain", "a=b": "a=b", "user@x": "user@x", "é": "é", "=ZZ": "=ZZ", "a=2Eb": "a.b", "_": "", "$1": "$1", strings.Repeat("k", 200): "",
@@ -150,7 +151,7 @@ func TestSourcesWaitForRoom(t *testing.T) {
 		r := newRig(t, func(q *config.Queue) {
 			q.FairShare.Enabled = false
 			q.Limits.MaxMessages = 10
-			withSources(config.Source{Stream: "EVENTS", Subject: "events.*", Priority: level(0)})(q)
+			withSources(config.Source{Stream: "EVENTS", Subject: "events.*", Priority: new(0)})(q)
 		})
 		r.events("EVENTS", "events.*")
 		const n = 25
@@ -174,7 +175,7 @@ func TestSourcesWaitForRoom(t *testing.T) {
 // Another level or key for the same events does not bring the old ones again, although they are finished and gone.
 func TestASourceThatLeadsElsewhereGoesOn(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		source := config.Source{Stream: "EVENTS", Subject: "events.*.>", Priority: level(2)}
+		source := config.Source{Stream: "EVENTS", Subject: "events.*.>", Priority: new(2)}
 		r := newRig(t, withSources(source))
 		r.events("EVENTS", "events.>")
 		for i := range 20 {
@@ -185,7 +186,7 @@ func TestASourceThatLeadsElsewhereGoesOn(t *testing.T) {
 			r.finish()
 		}
 		r.sourced(0)
-		for i, change := range []func(){func() { source.Priority = level(0) }, func() { source.Key = "{{wildcard(1)}}" }, func() { source.Priority = nil }} {
+		for i, change := range []func(){func() { source.Priority = new(0) }, func() { source.Key = "{{wildcard(1)}}" }, func() { source.Priority = nil }} {
 			change()
 			q := r.q
 			withSources(source)(&q)
@@ -246,7 +247,7 @@ func TestSourcesGoOnAfterARestart(t *testing.T) {
 				t.Fatal(err)
 			}
 			t.Cleanup(c.Close)
-			return rigOf(t, c, definition(withSources(config.Source{Stream: "EVENTS", Subject: "events.>", Priority: level(0)})))
+			return rigOf(t, c, definition(withSources(config.Source{Stream: "EVENTS", Subject: "events.>", Priority: new(0)})))
 		}
 		r := connect()
 		r.events("EVENTS", "events.>")

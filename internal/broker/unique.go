@@ -37,7 +37,7 @@ func (c *Client) RetryDead(ctx context.Context, q *config.Queue, d *deadletters.
 	if err != nil {
 		return Receipt{}, err
 	}
-	j := &publishOp{Publication: Publication{Key: d.Key, ID: d.ID}, c: c, queue: q, token: token}
+	j := &publishOp{Key: d.Key, ID: d.ID, c: c, queue: q, token: token}
 	j.ticket, _ = c.publisherOf(q.Name).Arrive(lanes.Publish{Lane: laneOf(q, token), ID: j.qualifiedID(), Exclusive: true, NeedsQuery: true})
 	r, err := wire.Await(ctx, func(done func(Receipt, error)) {
 		go func() {

@@ -25,7 +25,7 @@ func (w *steppedWorld) After(d time.Duration, f func()) {
 }
 
 func TestOneAdoptionLooksForALeaderAndTheOthersFollowInBatches(t *testing.T) {
-	w := &steppedWorld{answeringWorld: answeringWorld{now: time.Unix(1e9, 0)}}
+	w := &steppedWorld{now: time.Unix(1e9, 0)}
 	m := NewMember(Options{World: w, Boot: "b", Watch: true})
 	w.retries = nil // the first heartbeat
 	const jobs = 2*MaxSettle + 1
@@ -60,7 +60,7 @@ func TestOneAdoptionLooksForALeaderAndTheOthersFollowInBatches(t *testing.T) {
 }
 
 func TestAClosingMemberSendsEveryRequestToLeaveAJob(t *testing.T) {
-	w := &steppedWorld{answeringWorld: answeringWorld{now: time.Unix(1e9, 0)}}
+	w := &steppedWorld{now: time.Unix(1e9, 0)}
 	m := NewMember(Options{World: w, Boot: "b", Watch: true})
 	for seq := range uint64(10) {
 		m.Transfer(Adopt{Seq: seq + 1, Leave: seq < 7}, func(queue.Status, *inflight.Job, *inflight.Attempt) {})

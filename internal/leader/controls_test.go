@@ -86,7 +86,7 @@ func TestEachRareRuleIsNeeded(t *testing.T) {
 		},
 		ruleCurrentRead: func(s fixture) (copied bool) { // a job is copied that an earlier leader may have cancelled
 			a := s.agents[0]
-			job := queue.DelayedJob{Job: delayed.Job{Handle: names.NewHandle(a.Now()), Line: "p0.k1", Due: true}}
+			job := queue.DelayedJob{Handle: names.NewHandle(a.Now()), Line: "p0.k1", Due: true}
 			due := Delays{Due: []queue.DelayedJob{job}, ReadAfter: &delayed.Stamp{Boot: "an earlier leader", At: a.Now()}}
 			a.member.Do(Do{Delays: &due}, func(r *Answer) { copied = len(r.Ruling.Enter) > 0 })
 			s.run(sec)
@@ -95,7 +95,7 @@ func TestEachRareRuleIsNeeded(t *testing.T) {
 		ruleDelayedEntry: func(s fixture) (copied bool) { // a job is copied, and the next leader would still cancel its original
 			a := s.agents[0]
 			a.cut[js][out] = s.now + time.Hour
-			job := queue.DelayedJob{Job: delayed.Job{Handle: names.NewHandle(a.Now()), Line: "p0.k1", Due: true}}
+			job := queue.DelayedJob{Handle: names.NewHandle(a.Now()), Line: "p0.k1", Due: true}
 			a.member.Do(Do{Delays: &Delays{Due: []queue.DelayedJob{job}}}, func(r *Answer) { copied = r != nil && r.Ruling.Enter[0] })
 			s.run(sec)
 			return copied

@@ -55,7 +55,7 @@ func TestACampaignFromAnOutageDoesNotDelayTheNextOne(t *testing.T) {
 		"a hold is lifted":       func(_ *electionWorld, m *Member) { m.Hold("cause", "why"); m.Hold("cause", "") },
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := &electionWorld{answeringWorld: answeringWorld{now: time.Unix(1e9, 0)}}
+			w := &electionWorld{now: time.Unix(1e9, 0)}
 			m := NewMember(Options{World: w, Boot: "b"})
 			w.due = nil // no beats
 			m.learnTerm(1)

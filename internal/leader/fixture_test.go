@@ -80,7 +80,7 @@ func (s fixture) hold(a *simAgent, n int, result queue.Result) (list []queue.Set
 		r, _ := s.take(a, Take{Max: n - len(list)})
 		for _, m := range r.Taken {
 			m.Content.(*jobRecord).acked = result == queue.Ack
-			list = append(list, queue.Settlement{Seq: m.Seq, Delivery: journal.Delivery{Boot: a.boot, Take: r.No}, Result: result})
+			list = append(list, queue.Settlement{Seq: m.Seq, Boot: a.boot, Take: r.No, Result: result})
 		}
 	}
 	return list

@@ -58,7 +58,7 @@ func TestAFailedListingKeepsTheOrder(t *testing.T) {
 		}
 		w.answer = nil
 		w.fire()
-		w.answer(&Listing{Ends: Ends{First: 1, Last: 3}, Lines: map[string]int{"p0.a": 3}}, nil)
+		w.answer(&Listing{First: 1, Last: 3, Lines: map[string]int{"p0.a": 3}}, nil)
 		if _, first := l.q.State().Out[1]; !first {
 			t.Errorf("reload %t: handed out is %v", reload, l.q.State().Out)
 		}
@@ -67,7 +67,7 @@ func TestAFailedListingKeepsTheOrder(t *testing.T) {
 
 func TestALongListingTakesStepsAndSurvivesAReload(t *testing.T) {
 	const tenants = 4097
-	w, list := &listingWorld{}, &Listing{Ends: Ends{First: 1, Last: tenants}, Lines: map[string]int{}}
+	w, list := &listingWorld{}, &Listing{First: 1, Last: tenants, Lines: map[string]int{}}
 	for i := range tenants {
 		list.Lines[fmt.Sprint("p0.t", i)] = 1
 	}
@@ -114,7 +114,7 @@ func TestNoticesBehindAListingAreTakenInDespiteAFlood(t *testing.T) {
 	}
 	l.startListing()
 	flood()
-	w.answer(&Listing{Ends: Ends{First: 1}}, nil)
+	w.answer(&Listing{First: 1}, nil)
 	if n := l.q.Size(); n != noticesPerStep {
 		t.Errorf("one step has taken in %d notices", n)
 	}
@@ -135,11 +135,11 @@ func TestAReplacementIsDecidedInTheStepThatSeesIt(t *testing.T) {
 	for seq := uint64(1); seq <= 2*noticesPerStep; seq++ {
 		m := &queue.Message{Seq: seq, Line: "p0.a"}
 		if seq <= 2 {
-			m.ID, m.Replaces = "x", &queue.Replacement{ID: "a:x", Newest: journal.Newest{Turn: seq, Seq: seq, Line: m.Line}}
+			m.ID, m.Replaces = "x", &queue.Replacement{ID: "a:x", Turn: seq, Seq: seq, Line: m.Line}
 		}
 		l.Stored(m)
 	}
-	w.answer(&Listing{Ends: Ends{First: 1}}, nil)
+	w.answer(&Listing{First: 1}, nil)
 	if s := l.q.State(); s.Seen.Seq != noticesPerStep || !s.Finished.Has(1) {
 		t.Errorf("%d are seen; the first one is replaced: %t", s.Seen.Seq, s.Finished.Has(1))
 	}

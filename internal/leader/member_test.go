@@ -32,7 +32,7 @@ func TestBeatsAreBounded(t *testing.T) {
 	m.lastTakeNo = 1
 	for seq := uint64(1); seq <= all; seq++ {
 		m.held.Adopt(seq, journal.Delivery{Boot: "b", Take: 1}, 1, nil)
-		state.Out[seq] = journal.Running{Line: "p0.a", Delivery: journal.Delivery{Boot: "b", Take: 1}, Attempt: 1}
+		state.Out[seq] = journal.Running{Line: "p0.a", Boot: "b", Take: 1, Attempt: 1}
 	}
 	m.tick()
 	beat := w.requests[0].Beat

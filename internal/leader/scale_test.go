@@ -32,7 +32,7 @@ func heartbeatRound(t *testing.T, agents int) time.Duration {
 	for i := range uint64(agents) {
 		b := &queue.Beat{Boot: fmt.Sprint("agent", i), Open: 2}
 		for seq := i*each + 1; seq <= (i+1)*each; seq++ {
-			state.Out[seq] = journal.Running{Line: "p0.a", Delivery: journal.Delivery{Boot: b.Boot, Take: 1}, Attempt: 1}
+			state.Out[seq] = journal.Running{Line: "p0.a", Boot: b.Boot, Take: 1, Attempt: 1}
 			b.Held = append(b.Held, queue.Holding{Seq: seq, Take: 1})
 		}
 		beats = append(beats, &Request{Boot: b.Boot, Beat: b, Peer: Peer{Features: ownAbilities}})

@@ -75,7 +75,7 @@ func (s *sim) publishMixed(line string) {
 	a.run(func() {
 		a.member.Do(Do{Newest: &key}, func(r *Answer) {
 			if r != nil && r.Newest != nil {
-				h.replaces = &queue.Replacement{Newest: journal.Newest{Turn: r.Newest.Turn + 1, Line: line, Since: a.Now()}, ID: key}
+				h.replaces = &queue.Replacement{Turn: r.Newest.Turn + 1, Line: line, Since: a.Now(), ID: key}
 				a.store(line, h)
 			}
 		})

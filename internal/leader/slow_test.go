@@ -57,7 +57,7 @@ func TestASlowReadKeepsTheOrder(t *testing.T) {
 }
 
 func TestLaggingNoticesCostNoListing(t *testing.T) {
-	w := &listingWorld{stubWorld: stubWorld{ends: Ends{First: 1, Last: 9}}}
+	w := &listingWorld{ends: Ends{First: 1, Last: 9}}
 	l := leaderOf(w, journal.NewState())
 	l.q.Begin(w.Now(), queue.NewListing(1, 0, nil))
 	l.pollStream()

@@ -129,7 +129,7 @@ func tenantsThatWaitForTheirRates(t *testing.T) {
 		key := fmt.Sprint("t", i)
 		m := s.srv.store("p1." + key)
 		s.state.Apply(&journal.Op{Kind: journal.Plan, Seq: m.seq, Line: key, Why: "free"})
-		s.state.Apply(&journal.Op{Kind: journal.Use, Line: key, Usage: &journal.Usage{Account: journal.Account{Full: full, Expires: full}}})
+		s.state.Apply(&journal.Op{Kind: journal.Use, Line: key, Usage: &journal.Usage{Full: full, Expires: full}})
 		s.state.Apply(&journal.Op{Kind: journal.Replace, Line: key + ":id", Newest: &journal.Newest{Turn: 1, Seq: m.seq, Line: m.line, Since: epoch}})
 	}
 	s.takeOver()
@@ -171,7 +171,7 @@ func aFleetThatFallsSilent(t *testing.T) {
 	s := newStopwatch(t)
 	for i := range scaletest.Size(64_000) {
 		m := s.srv.store(fmt.Sprint("p0.t", i%1000))
-		s.state.Apply(&journal.Op{Kind: journal.Out, Seq: m.seq, Line: m.line, Attempt: 1, Delivery: journal.Delivery{Boot: fmt.Sprint("x", i/64), Take: 1}})
+		s.state.Apply(&journal.Op{Kind: journal.Out, Seq: m.seq, Line: m.line, Attempt: 1, Boot: fmt.Sprint("x", i/64), Take: 1})
 	}
 	s.takeOver()
 	s.routine()

@@ -9,14 +9,13 @@ import (
 	"testing"
 
 	"github.com/nats-io/nats-server/v2/server"
-	"github.com/nats-io/nats-server/v2/server/archive"
 )
 
 const delayConfig = `{"name":"FL_DELAY_q","first_seq":10,"storage":"file","allow_msg_schedules":true}`
 
 func message(seq uint64, subject, headers string) entry {
 	body := []byte(headers + "payload")
-	return entry{Header: archive.Header{Name: subject, Sequence: seq, Timestamp: 1, HeaderSize: int64(len(headers)), PayloadSize: int64(len("payload"))}, Body: body}
+	return entry{Name: subject, Sequence: seq, Timestamp: 1, HeaderSize: int64(len(headers)), PayloadSize: int64(len("payload")), Body: body}
 }
 
 func scheduled(seq uint64, job string) entry { return message(seq, "at."+job, "") }

@@ -13,11 +13,11 @@ import (
 
 func TestNoAddressAvoidsTheRoundTrip(t *testing.T) {
 	var all []*server.Options
-	b := &bench{Options: Options{Dir: t.TempDir(), RTT: time.Millisecond, StartServer: func(args ...string) (func(), error) {
+	b := &bench{Dir: t.TempDir(), RTT: time.Millisecond, StartServer: func(args ...string) (func(), error) {
 		o, err := server.ConfigureOptions(flag.NewFlagSet("", flag.ContinueOnError), args[2:], nil, nil, nil)
 		all = append(all, o)
 		return func() {}, err
-	}}}
+	}}
 	s := &servers{}
 	defer s.stop()
 	if err := b.startServers(s, 3); err != nil {

@@ -117,7 +117,8 @@ func (a *app) replay(path string, f replay.Format, o replay.Options, extra confi
 	for _, note := range trace.Notes {
 		fmt.Fprintln(a.stderr, "replay:", note)
 	}
-	report := fmt.Sprintf("%d jobs of %d tenants on %d slots\nORDER    MISPLACED    WAIT P50    WAIT P99\n", len(trace.Jobs), trace.Tenants, o.Slots)
+	var report strings.Builder
+	fmt.Fprintf(&report, "%d jobs of %d tenants on %d slots\nORDER    MISPLACED    WAIT P50    WAIT P99\n", len(trace.Jobs), trace.Tenants, o.Slots)
 	for _, mode := range []struct {
 		name  string
 		share config.FairShare
@@ -136,8 +137,8 @@ func (a *app) replay(path string, f replay.Format, o replay.Options, extra confi
 		if err != nil {
 			return err
 		}
-		report += fmt.Sprintf("%-8s %7.1f %% %9.2f s %9.2f s\n", mode.name, 100*r.Misplaced, r.P50.Seconds(), r.P99.Seconds())
+		fmt.Fprintf(&report, "%-8s %7.1f %% %9.2f s %9.2f s\n", mode.name, 100*r.Misplaced, r.P50.Seconds(), r.P99.Seconds())
 	}
-	fmt.Fprint(a.stdout, report)
+	fmt.Fprint(a.stdout, report.String())
 	return nil
 }

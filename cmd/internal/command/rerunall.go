@@ -87,7 +87,7 @@ func (r *bulkRerun) plan(ctx context.Context, q api.JobQuery) (_ []uint64, err e
 	if resume == "" {
 		r.token.until = plan.Until.Add(time.Microsecond - 1).Truncate(time.Microsecond)
 	}
-	r.result = bulkReruns{Reruns: api.Reruns{Jobs: []api.Rerun{}, Failed: []api.FailedRerun{}}, Skipped: plan.Skipped, Unsearched: plan.Unsearched}
+	r.result = bulkReruns{Jobs: []api.Rerun{}, Failed: []api.FailedRerun{}, Skipped: plan.Skipped, Unsearched: plan.Unsearched}
 	r.warnUnsearched(plan.Unsearched)
 	return plan.Seqs, nil
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -49,10 +50,8 @@ func (g processGroup) isAlive() bool {
 		return true
 	}
 	stats, _ := filepath.Glob("/proc/[0-9]*/stat")
-	for _, stat := range stats {
-		if g.isLiveMember(stat) {
-			return true
-		}
+	if slices.ContainsFunc(stats, g.isLiveMember) {
+		return true
 	}
 	return len(stats) == 0 // without /proc, rely on the result of kill
 }

@@ -38,7 +38,7 @@ func NewPoster(killed context.Context, address string, secret Secret, warnings i
 	if err != nil {
 		return nil, err
 	}
-	p := &Poster{app: app, warnings: warnings, tally: tally{killed: killed}}
+	p := &Poster{app: app, warnings: warnings, killed: killed}
 	p.health = newHealth(p.ping, warnings)
 	return p, nil
 }

@@ -15,7 +15,7 @@ type historyBuilder struct {
 }
 
 func newHistoryBuilder() *historyBuilder {
-	return &historyBuilder{history: history{queue: definition{levels: 3, history: true, window: longWindow, ackWait: time.Minute}, began: time.Now()}}
+	return &historyBuilder{queue: definition{levels: 3, history: true, window: longWindow, ackWait: time.Minute}, began: time.Now()}
 }
 
 func (s *historyBuilder) call() *call {
@@ -61,7 +61,7 @@ func (s *historyBuilder) emit(m message) *publish {
 
 // schedule is a call about a schedule that ticks at each full second.
 func (s *historyBuilder) schedule(method, name string) *scheduleCall {
-	c := &scheduleCall{call: s.call(), scheduleRef: scheduleRef{name: name}, method: method, next: s.began.Add(tickInterval),
+	c := &scheduleCall{call: s.call(), name: name, method: method, next: s.began.Add(tickInterval),
 		version: message{name: fmt.Sprint("v", len(s.scheduleCalls)), tick: true}}
 	s.scheduleCalls = append(s.scheduleCalls, c)
 	return c
@@ -83,8 +83,8 @@ func seqOf(p *publish) (seq uint64) {
 }
 
 func (s *historyBuilder) deliver(p *publish, attempt int) *delivery {
-	d := &delivery{pull: &pull{call: s.call(), lease: longDuration}, Delivery: api.Delivery{Seq: seqOf(p), Key: p.key, ID: p.id, Priority: p.level,
-		Lock: p.lock, LockLimit: p.limit, Attempt: attempt, MaxAttempts: s.queue.maxAttempts, Content: api.Content{Data: new(p.payload())}}}
+	d := &delivery{pull: &pull{call: s.call(), lease: longDuration}, Seq: seqOf(p), Key: p.key, ID: p.id, Priority: p.level,
+		Lock: p.lock, LockLimit: p.limit, Attempt: attempt, MaxAttempts: s.queue.maxAttempts, Data: new(p.payload())}
 	d.pull.deliveries = []*delivery{d}
 	s.pulls = append(s.pulls, d.pull)
 	return d

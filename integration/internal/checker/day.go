@@ -71,7 +71,7 @@ func (d *dayBuilder) startScenario(length time.Duration) (key string, at moment)
 }
 
 func (d *dayBuilder) add(at moment, name string, run action) {
-	d.timeline = append(d.timeline, timedAction{at: at, stepAction: stepAction{name: name, run: run}})
+	d.timeline = append(d.timeline, timedAction{at: at, name: name, run: run})
 }
 
 // addPublish schedules a publish of m at the given time. After the publish, the app pulls and settles every job that is

@@ -23,7 +23,7 @@ func TestTheRuleForReasons(t *testing.T) {
 		{&rate[0], rate, lock, 0, "the queue says"},
 		{&rate[0], rate, rate, 2, "2 jobs are runnable"},
 	} {
-		status := api.QueueStatus{QueueSummary: api.QueueSummary{HeldBack: c.queue}, Runnable: c.runnable}
+		status := api.QueueStatus{HeldBack: c.queue, Runnable: c.runnable}
 		got := describeUnexplained(api.Job{State: api.JobWaiting, HeldBack: c.job}, c.tenant, status)
 		if !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
 			t.Errorf("got %q, want %q", got, c.want)

@@ -112,7 +112,7 @@ func (o *oracle) mayBeTaken(j *job, s span) bool {
 func (o *oracle) checkReads() {
 	for _, r := range o.reads {
 		for _, shown := range r.jobs {
-			named := &job{message: message{key: shown.Key, id: shown.ID}, seq: shown.Seq}
+			named := &job{key: shown.Key, id: shown.ID, seq: shown.Seq}
 			if !r.target.matches(named) || r.state != "" && shown.State != r.state {
 				o.report(promiseState, r.to, nil, "the read at %s did not ask for %s", formatMoment(r.from), describe(shown))
 			}

@@ -538,7 +538,7 @@ func TestCountsMustMatchLists(t *testing.T) {
 		{1, 1, 1, 1}: false,
 		{1, 1, 2, 0}: false,
 	} {
-		status := api.QueueStatus{QueueSummary: api.QueueSummary{Waiting: counts[0], InFlight: counts[1], Delayed: counts[2], Dead: counts[3]}}
+		status := api.QueueStatus{Waiting: counts[0], InFlight: counts[1], Delayed: counts[2], Dead: counts[3]}
 		if why := describeMismatch(jobs, 1, 1, status); (why == "") != agree {
 			t.Errorf("%v: %q, want agreement: %v", counts, why, agree)
 		}
@@ -548,7 +548,7 @@ func TestCountsMustMatchLists(t *testing.T) {
 func TestAListMayLieBetweenTwoCountsOnlyIfTheyRise(t *testing.T) {
 	jobs := []api.Job{{State: api.JobWaiting}, {State: api.JobWaiting}}
 	for counts, between := range map[[2]uint64]bool{{1, 3}: true, {2, 3}: true, {3, 4}: false, {0, 1}: false, {3, 3}: false, {3, 1}: false} {
-		status := api.QueueStatus{QueueSummary: api.QueueSummary{Waiting: counts[1]}}
+		status := api.QueueStatus{Waiting: counts[1]}
 		if got := liesBetween(jobs, 0, 0, counts[0], status); got != between {
 			t.Errorf("%v: %v, want %v", counts, got, between)
 		}

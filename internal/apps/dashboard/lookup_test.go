@@ -81,8 +81,8 @@ func (f failingOverviews) Snapshot(context.Context) (*overview.Snapshot, error) 
 }
 
 func TestOnlyOperatorsSeeTheErrorsOfDeadLetters(t *testing.T) {
-	letter := api.DeadLetter{ID: "order-17", LastError: "secret", Content: api.Content{Headers: map[string]string{"user": "secret"}}}
-	h := &handler{Options: Options{Settings: anonymous{}, Overviews: failingOverviews{shared: &api.Overview{Queues: []api.QueueOverview{{Latest: []api.DeadLetter{letter}}}}}}}
+	letter := api.DeadLetter{ID: "order-17", LastError: "secret", Headers: map[string]string{"user": "secret"}}
+	h := &handler{Settings: anonymous{}, Overviews: failingOverviews{shared: &api.Overview{Queues: []api.QueueOverview{{Latest: []api.DeadLetter{letter}}}}}}
 	for _, c := range []struct {
 		session string
 		secrets int
@@ -121,7 +121,7 @@ func TestOnlyAFailedJobsMissingLetterCountsAsGone(t *testing.T) {
 		"a letter that is to come":  {missing, api.Job{State: api.JobDead}, false},
 		"a job that has not failed": {missing, api.Job{State: api.JobDone, EndedAt: ended}, false},
 	} {
-		h := &handler{Options: Options{Queues: c.jobs}}
+		h := &handler{Queues: c.jobs}
 		expect.Equal(t, name, h.letterGone(t.Context(), "q", &c.job), c.gone)
 	}
 }

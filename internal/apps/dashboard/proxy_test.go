@@ -31,8 +31,8 @@ func (p *proxyRig) Settings() *config.Config { return &p.config }
 func newProxyRig() *proxyRig {
 	p := &proxyRig{}
 	p.config.Dashboard = config.Dashboard{URL: "https://Ops.example.com:443/fairlead", UserHeader: "x-user", ProxySecret: proxyKey, Operators: []string{"olga"}}
-	letters := []api.DeadLetter{{LastError: "secret", Content: api.Content{Headers: map[string]string{"user": "secret"}}}}
-	p.handler = &handler{lookups: make(chan struct{}, 1), Options: Options{
+	letters := []api.DeadLetter{{LastError: "secret", Headers: map[string]string{"user": "secret"}}}
+	p.handler = &handler{lookups: make(chan struct{}, 1),
 		Settings: p, Queues: fakeJobs{}, Logger: hclog.New(&hclog.LoggerOptions{Output: &p.log}),
 		Overviews: failingOverviews{shared: &api.Overview{Queues: []api.QueueOverview{{Latest: letters}}}},
 		Admin: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -41,8 +41,7 @@ func newProxyRig() *proxyRig {
 			} else {
 				io.WriteString(w, r.URL.EscapedPath())
 			}
-		}),
-	}}
+		})}
 	return p
 }
 

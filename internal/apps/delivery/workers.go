@@ -107,9 +107,9 @@ func (b *Book) snapshotWorkers() (map[*process]*workerSnapshot, instant) {
 	defer b.mu.Unlock()
 	all, now := map[*process]*workerSnapshot{nil: {Worker: api.Worker{NoSession: true}}}, b.now()
 	for p := range b.workers {
-		w := &workerSnapshot{Worker: api.Worker{
+		w := &workerSnapshot{
 			Host: p.host, PID: p.pid, ConnectedSeconds: (now - p.connectedAt).Seconds(), Acks: p.acks, Failures: p.failures,
-		}}
+		}
 		for s := range p.sessions {
 			w.Slots += int(s.slots.Load())
 			if answer, _ := s.prefetch.Load().(api.Prefetch); answer != "" && (w.Prefetch == "" || answer < w.Prefetch) { // in any order

@@ -18,7 +18,7 @@ type kindLoad struct {
 }
 
 func statusOfLoads(waiting uint64, loads ...kindLoad) *api.QueueStatus {
-	s := &api.QueueStatus{QueueSummary: api.QueueSummary{Waiting: waiting}, Usage: &api.Usage{}}
+	s := &api.QueueStatus{Waiting: waiting, Usage: &api.Usage{}}
 	for _, l := range loads {
 		s.Usage.RecentEnded += l.ended
 		s.Usage.RecentFailed += l.failed

@@ -42,7 +42,7 @@ func TestDelayedRetriesAreCountedWithinBounds(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			status := queueOf("orders", api.KeyStat{Key: "acme", Waiting: 1})
 			status.LevelStats[1].Delayed, status.LevelStats[1].Retrying = c.delayed+5, 5
-			f := &retryingAgent{fakeAgent: fakeAgent{queues: []*api.QueueStatus{status}}, err: c.err}
+			f := &retryingAgent{queues: []*api.QueueStatus{status}, err: c.err}
 			w := NewWatcher(f, &Ledger{})
 			defer w.Stop()
 			w.Samples()

@@ -112,7 +112,7 @@ func decodeSettlement(entry string) delivery.Listed {
 	}
 	var written writtenSettlement
 	if err := decodeStrict([]byte(entry), &written); err != nil {
-		return delivery.Listed{Settlement: api.Settlement{Token: gjson.Get(entry, "token").Str}, Err: explainDecodeError(err, []byte(entry))}
+		return delivery.Listed{Token: gjson.Get(entry, "token").Str, Err: explainDecodeError(err, []byte(entry))}
 	}
 	l := written.listed()
 	if l.TooLarge = tooLarge; tooLarge == api.DroppedProgress {

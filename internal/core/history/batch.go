@@ -89,7 +89,7 @@ func Pack(term int64, entries []Entry, maxBytes int) Batch {
 	for i := 0; i < len(entries) && inputs < inputBytes; i++ {
 		inputs = min(inputs+entries[i].Input.Size(), inputBytes)
 	}
-	b := Batch{Contents: Contents{Term: term}, Body: make([]byte, 0, min(len(entries)*usualEntry, batchBytes)+inputs)}
+	b := Batch{Term: term, Body: make([]byte, 0, min(len(entries)*usualEntry, batchBytes)+inputs)}
 	summarized := 0
 	for i := range entries {
 		body := appendFitted(b.Body, &entries[i], maxBytes)

@@ -13,8 +13,8 @@ import (
 )
 
 func TestAnEntrysSizeCountsAllItsTexts(t *testing.T) {
-	empty := Entry{Job: api.Job{Attempts: []api.JobAttempt{{}}}}
-	full := Entry{Job: api.Job{ID: "1", Lock: "22", Output: []byte("4444"), Attempts: []api.JobAttempt{{Error: "88888888"}}}}
+	empty := Entry{Attempts: []api.JobAttempt{{}}}
+	full := Entry{ID: "1", Lock: "22", Output: []byte("4444"), Attempts: []api.JobAttempt{{Error: "88888888"}}}
 	expect.Equal(t, "the difference", full.Size()-empty.Size(), 15)
 }
 

@@ -50,7 +50,7 @@ func TestBatchesGiveBackTheirEntries(t *testing.T) {
 
 func TestOutputsStayOnOneLineOrAreDropped(t *testing.T) {
 	for output, want := range map[string]string{"{\n\"a\": \"<\"\n}": `{"a":"<"}`, "null": "null", "{": "", `"` + strings.Repeat("x", 2000) + `"`: ""} {
-		b := Pack(1, []Entry{{Job: api.Job{Seq: 1, State: api.JobDone, Output: []byte(output)}}}, 1000)
+		b := Pack(1, []Entry{{Seq: 1, State: api.JobDone, Output: []byte(output)}}, 1000)
 		job, err := Unpack(b.Body, 0)
 		if err != nil || string(job.Output) != want || job.OutputDropped != (want == "") {
 			t.Errorf("%.20q: %+v, %v", output, job, err)
@@ -121,14 +121,14 @@ func TestABatchEndsAtEitherOfItsLimits(t *testing.T) {
 func TestJobsWithTheSameSequenceStayApart(t *testing.T) {
 	var c Catalog
 	c.Add(1, Pack(1, []Entry{
-		{Job: api.Job{Seq: 7, State: api.JobDead, Key: "before a restore"}},
-		{Job: api.Job{Seq: 7, State: api.JobDone, ID: "after it"}},
-		{Job: api.Job{Seq: 7, State: api.JobDone, ID: "after it"}},
-		{Job: api.Job{State: api.JobCancelled}, Rank: 7},
-		{Job: api.Job{Seq: 8, State: api.JobRunning}},
-		{Job: api.Job{Seq: 8, State: api.JobRunning}},
-		{Job: api.Job{Seq: 8, State: api.JobDone, Key: "acme"}},
-		{Job: api.Job{Seq: 8, State: api.JobDone}}, // a repeated ack names no tenant
+		{Seq: 7, State: api.JobDead, Key: "before a restore"},
+		{Seq: 7, State: api.JobDone, ID: "after it"},
+		{Seq: 7, State: api.JobDone, ID: "after it"},
+		{State: api.JobCancelled, Rank: 7},
+		{Seq: 8, State: api.JobRunning},
+		{Seq: 8, State: api.JobRunning},
+		{Seq: 8, State: api.JobDone, Key: "acme"},
+		{Seq: 8, State: api.JobDone}, // a repeated ack names no tenant
 	}, batchBytes).Contents)
 	for i, want := range []bool{true, false, true, true, false, false, false, true} {
 		if end, latest := c.LatestAt(Position(1, i)); latest != want || latest && end.Delayed != (i == 3) {

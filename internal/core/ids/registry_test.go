@@ -54,7 +54,7 @@ func (f *fixture) end(job *Job, why string) {
 // store returns a job that is published one second after the previous one.
 func (f *fixture) store(delay time.Duration) *Job {
 	f.pass(time.Second)
-	job := &Job{Job: delayed.Job{Line: "p0.a", ID: "x", Published: f.now}}
+	job := &Job{Line: "p0.a", ID: "x", Published: f.now}
 	if delay > 0 {
 		job.Handle = names.NewHandle(f.now.Add(delay))
 		return job
@@ -242,7 +242,7 @@ func TestTheOldestOverdueJobsStayListedUntilTheyEnter(t *testing.T) {
 // storeVersion stores a version whose publisher does not tell the leader.
 func (f *fixture) storeVersion(delay time.Duration) *Job {
 	job := f.store(delay)
-	job.Version = &Replacement{Newest: journal.Newest{Turn: f.Newest(idKey).Turn + 1, Since: f.now}, ID: idKey}
+	job.Version = &Replacement{Turn: f.Newest(idKey).Turn + 1, Since: f.now, ID: idKey}
 	return job
 }
 

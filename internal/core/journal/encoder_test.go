@@ -21,7 +21,7 @@ func TestSnapshotIgnoresLaterChanges(t *testing.T) {
 			for range n {
 				kind := []Kind{Out, Out, Back, Back, Done, Plan, Use, Revoke}[r.Intn(8)]
 				s.Apply(&Op{Kind: kind, Seq: uint64(1 + r.Intn(200)), Line: fmt.Sprint("p0.k", r.Intn(9)), Attempt: r.Intn(9), Why: "é€",
-					Usage: &Usage{Account: Account{Blame: r.Intn(9)}}})
+					Usage: &Usage{Blame: r.Intn(9)}})
 			}
 		}
 		change(15 * int(seed))

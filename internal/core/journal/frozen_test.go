@@ -14,7 +14,7 @@ func TestASnapshotOfLargeTablesShowsOneMoment(t *testing.T) {
 		for _, kind := range kinds {
 			s.Apply(&Op{
 				Kind: kind, Seq: seq, Line: fmt.Sprint("p0.", seq), Attempt: int(version), Why: fmt.Sprint(version),
-				Newest: &Newest{Seq: seq, Turn: version}, Usage: &Usage{Account: Account{Blame: int(version)}},
+				Newest: &Newest{Seq: seq, Turn: version}, Usage: &Usage{Blame: int(version)},
 			})
 		}
 	}

@@ -16,7 +16,7 @@ import (
 )
 
 func TestSimilarOperationsShareAnObjectAndKeepTheirDifferences(t *testing.T) {
-	out, ack := Op{Kind: Out, Seq: 1, Line: "p0.a", Attempt: 1, Delivery: Delivery{Boot: "agent", Take: 1}}, Op{Kind: Done, Seq: 1, Why: Acked}
+	out, ack := Op{Kind: Out, Seq: 1, Line: "p0.a", Attempt: 1, Boot: "agent", Take: 1}, Op{Kind: Done, Seq: 1, Why: Acked}
 	fenced, otherAck := out, ack
 	fenced.Fence, otherAck.Line = 7, "p0.b"
 	text := string((&Record{Ops: []Op{out, out, out, fenced}}).Encode(nil))
@@ -48,8 +48,8 @@ func TestTheSizeOfAnOperationCoversLargeNumbers(t *testing.T) {
 	const large = math.MaxInt64
 	window := &CostWindow{Costs: slices.Repeat([]int64{large}, 33)}
 	for _, op := range []Op{
-		{Kind: Use, Usage: &Usage{Account: Account{Window: window, Full: large, Spent: large, SpentAt: large, Budget: large, BudgetPer: large, Snoozed: large, Expires: large}}},
-		{Kind: Out, Seq: large, Attempt: large, Fence: large, Delivery: Delivery{Take: large}, At: large, Terms: Terms{Started: large, Timeout: large, Surcharge: large}},
+		{Kind: Use, Usage: &Usage{Window: window, Full: large, Spent: large, SpentAt: large, Budget: large, BudgetPer: large, Snoozed: large, Expires: large}},
+		{Kind: Out, Seq: large, Attempt: large, Fence: large, Take: large, At: large, Terms: Terms{Started: large, Timeout: large, Surcharge: large}},
 	} {
 		if text := appendOps(nil, []Op{op}); len(text) > op.Size() {
 			t.Errorf("%s is larger than %d bytes", text, op.Size())

@@ -34,7 +34,7 @@ func (s *stream) takeAt(boot string, accepts Accepts) Taken {
 			s.answer(r)
 		}
 		s.take++
-		if job, ok := s.q.Next(s.now, &Taker{Delivery: journal.Delivery{Boot: boot, Take: s.take}, Accepts: accepts}); ok {
+		if job, ok := s.q.Next(s.now, &Taker{Boot: boot, Take: s.take, Accepts: accepts}); ok {
 			return job
 		}
 	}

@@ -155,7 +155,7 @@ func (f *fleet) kill(w *session, how Settlement) {
 func (f *fleet) pull(w *session) {
 	for len(w.jobs) < w.slots && !w.back.After(f.now) {
 		f.take++
-		taker := Taker{Delivery: journal.Delivery{Boot: w.boot, Take: f.take}}
+		taker := Taker{Boot: w.boot, Take: f.take}
 		switch {
 		case len(w.jobs) == 0 || f.naive:
 		case w.company.Exclusive() || f.drains(w):

@@ -127,7 +127,7 @@ func TestARateIsACeilingThatABacklogNearlyReaches(t *testing.T) {
 		f.publish(repeat((periods+1)*r.Starts, "p0.a")...)
 		var starts []time.Time
 		for step := range periods * steps {
-			for range strings.Fields(f.order(r.Starts, 64)) {
+			for range strings.FieldsSeq(f.order(r.Starts, 64)) {
 				if n := len(starts) - r.Starts; n >= 0 && f.now.Sub(starts[n]) <= r.Per {
 					t.Fatalf("%s: start %d is one too many", r, len(starts)+1)
 				}

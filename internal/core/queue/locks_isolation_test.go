@@ -23,7 +23,7 @@ func (s *stream) nextAtABusyWorker(n int) (got []Taken) {
 	for len(got) < n {
 		before := s.reads
 		s.take++
-		if m, ok := s.q.Next(s.now, &Taker{Delivery: journal.Delivery{Boot: "b", Take: s.take}, Accepts: AcceptsShared}); ok {
+		if m, ok := s.q.Next(s.now, &Taker{Boot: "b", Take: s.take, Accepts: AcceptsShared}); ok {
 			got = append(got, m)
 		} else if s.fill(); s.reads == before {
 			break

@@ -82,7 +82,7 @@ func BenchmarkBeatsOfAFleet(b *testing.B) {
 	for seq := uint64(1); seq <= 64_000; seq++ {
 		beat := &beats[seq%1000]
 		beat.Boot, beat.Open, beat.Held = fmt.Sprint(seq%1000), 2, append(beat.Held, Holding{Seq: seq, Take: 1})
-		state.Out[seq] = journal.Running{Line: "p0.a", Delivery: journal.Delivery{Boot: beat.Boot, Take: 1}}
+		state.Out[seq] = journal.Running{Line: "p0.a", Boot: beat.Boot, Take: 1}
 	}
 	q := New(fair(1), state, start, nil)
 	for b.Loop() {

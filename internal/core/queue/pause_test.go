@@ -49,9 +49,9 @@ func TestOnlyASleepingJobCanExpireOrBeEvictedOrReplaced(t *testing.T) {
 		"eviction":                   evict(false),
 		"eviction within the tenant": evict(true),
 		"replacement": func(s *stream) {
-			s.q.IDs(s.now).Published(&Replacement{ID: "a:x", Newest: journal.Newest{Turn: 1, Seq: 1, Line: "p0.a", Since: s.now}})
+			s.q.IDs(s.now).Published(&Replacement{ID: "a:x", Turn: 1, Seq: 1, Line: "p0.a", Since: s.now})
 			s.publish("p0.a")
-			s.q.IDs(s.now).Published(&Replacement{ID: "a:x", Newest: journal.Newest{Turn: 2, Seq: 2, Line: "p0.a", Since: s.now}})
+			s.q.IDs(s.now).Published(&Replacement{ID: "a:x", Turn: 2, Seq: 2, Line: "p0.a", Since: s.now})
 		},
 	} {
 		for _, pause := range []journal.Pause{journal.Sleeping, journal.GaveWay, journal.Stopped, journal.ForBudget, journal.ForSignal} {

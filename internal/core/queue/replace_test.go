@@ -19,7 +19,7 @@ func (s *stream) announce(m *Message) {
 // nextVersion returns what a publisher writes into the header of a version of the id "1" of tenant a.
 func (s *stream) nextVersion(line string, within time.Duration) *Replacement {
 	turn := s.q.IDs(s.now).Newest("a:1").Turn + 1
-	return &Replacement{Newest: journal.Newest{Turn: turn, Line: line, Since: s.now}, ID: "a:1", Within: within}
+	return &Replacement{Turn: turn, Line: line, Since: s.now, ID: "a:1", Within: within}
 }
 
 // version publishes one more message of that id.
@@ -33,7 +33,7 @@ func (s *stream) version(line string, within time.Duration) *Replacement {
 
 // delayVersion describes a job of that id that is due in a second.
 func (s *stream) delayVersion(version *Replacement) *DelayedJob {
-	job := &DelayedJob{Job: delayed.Job{Handle: names.NewHandle(s.now.Add(time.Second)), Line: "p0.a", ID: "1", Published: s.now}, Replaces: version}
+	job := &DelayedJob{Handle: names.NewHandle(s.now.Add(time.Second)), Line: "p0.a", ID: "1", Published: s.now, Replaces: version}
 	if version != nil {
 		version.Handle = job.Handle
 	}

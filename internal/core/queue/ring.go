@@ -61,7 +61,7 @@ func (q *Queue) evictShared(n Newcomer) ([]*Message, Verdict) {
 		if t.evicted == 0 {
 			continue
 		}
-		e := eviction{Newcomer: Newcomer{Messages: t.evicted, SameLine: true, SameKey: true}, key: t.key}
+		e := eviction{Messages: t.evicted, SameLine: true, SameKey: true, key: t.key}
 		if q.searchVictims(&e) == Unread {
 			return nil, Unread
 		}

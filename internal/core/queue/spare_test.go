@@ -115,7 +115,7 @@ func TestAStandbyTakesHeldJobs(t *testing.T) {
 	for setting, s := range map[string]*stream{"spare_slots": sparing(t, nil), "slow_start": startingSlowly(t, nil)} {
 		s.publish(repeat(10, "p1.busy")...)
 		s.next(8)
-		_, got := s.q.Next(s.now, &Taker{Delivery: journal.Delivery{Boot: "standby", Take: 1}, Standby: true})
+		_, got := s.q.Next(s.now, &Taker{Boot: "standby", Take: 1, Standby: true})
 		expect.Equal(t, setting+": the standby gets a job", got, true)
 		expect.Equal(t, setting+": the starts in the kept slots", len(s.next(1)), 0)
 	}

@@ -8,7 +8,6 @@ import (
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/config"
-	"github.com/fairlead/fairlead/internal/core/delayed"
 	"github.com/fairlead/fairlead/internal/core/journal"
 	"github.com/fairlead/fairlead/internal/testkit/expect"
 	"github.com/fairlead/fairlead/internal/testkit/testloop"
@@ -251,7 +250,7 @@ func TestErasingFreesTheIDOfADelayedJobThatHasRun(t *testing.T) {
 	def := fair(1)
 	def.DedupWindow = time.Hour
 	f := newFleet(t, def, 0, 0)
-	job := &DelayedJob{Job: delayed.Job{Handle: "h1", Line: "p0.a", ID: "x", Published: f.now, Due: true}}
+	job := &DelayedJob{Handle: "h1", Line: "p0.a", ID: "x", Published: f.now, Due: true}
 	f.q.Publish(f.now, job, 1)
 	f.q.Enter(f.now, job)
 	m := f.store("p0.a")
@@ -273,7 +272,7 @@ func TestErasingFreesTheIDOfAReplacedDelayedJob(t *testing.T) {
 	def.DedupWindow = time.Hour
 	f := newFleet(t, def, 0, 0)
 	publishAndReplace := func(handle, id string) {
-		job := &DelayedJob{Job: delayed.Job{Handle: handle, Line: "p0.a", ID: id, Published: f.now}}
+		job := &DelayedJob{Handle: handle, Line: "p0.a", ID: id, Published: f.now}
 		f.q.Publish(f.now, job, 1)
 		f.q.Delayed(f.now).End(&job.Job, journal.Replaced)
 	}

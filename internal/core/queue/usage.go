@@ -39,7 +39,7 @@ type meter struct {
 }
 
 func newMeter(now journal.Instant, key string) *meter {
-	return &meter{Usage: Usage{Since: now.Time()}, key: key, at: now}
+	return &meter{Since: now.Time(), key: key, at: now}
 }
 
 // update brings the meter up to the given time. It adds the worker time used since the last call, and decays the
@@ -273,7 +273,7 @@ func (u *meters) forget(key string) {
 		return
 	}
 	if m.running > 0 {
-		*m = meter{Usage: Usage{Since: m.at.Time()}, key: key, running: m.running, at: m.at}
+		*m = meter{Since: m.at.Time(), key: key, running: m.running, at: m.at}
 		return
 	}
 	delete(u.tenants, key)

@@ -203,7 +203,7 @@ func (l *Log) newRecord() {
 	f := &l.inFlight
 	f.upTo = l.stored
 	f.Record = journal.Record{
-		Writing: journal.Writing{By: l.config.Boot, N: f.N + 1}, Term: l.config.Term, From: l.snapshot.from, Features: l.features, Ops: f.Ops[:0],
+		By: l.config.Boot, N: f.N + 1, Term: l.config.Term, From: l.snapshot.from, Features: l.features, Ops: f.Ops[:0],
 	}
 }
 

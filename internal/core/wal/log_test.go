@@ -427,7 +427,7 @@ func TestALogDoesNotWriteBehindAnotherRecordWithItsSequence(t *testing.T) {
 		for _, replaced := range []bool{false, true} {
 			r := newFixture(t, 1, 1<<20)
 			if replaced {
-				r.records[len(r.records)-1].Data = (&journal.Record{Writing: journal.Writing{By: "c", N: 1}, Term: 9, Lead: true}).Encode(nil)
+				r.records[len(r.records)-1].Data = (&journal.Record{By: "c", N: 1, Term: 9, Lead: true}).Encode(nil)
 			}
 			last := r.seq
 			r.Force()

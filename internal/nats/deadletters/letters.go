@@ -95,7 +95,7 @@ func (l *Letters) parse(queue string, s *wire.Stored) (d *Letter, ok bool) {
 		Queue: queue, Seq: seq, Priority: r.Level, Unprioritised: level < 0, Key: key, Reason: r.Reason, Attempts: r.Attempts, LastError: r.Error,
 		EnqueuedAt: r.EnqueuedAt.UTC(), DiedAt: s.Time.UTC(), Agent: r.Agent, ID: f.ID, Kind: f.Kind, Weight: float64(f.Weight) / 1000,
 		Lock: f.Lock, LockLimit: f.LockLimit,
-		Size: int64(len(s.Data)), Content: api.Content{ContentType: f.ContentType, Headers: f.Headers},
+		Size: int64(len(s.Data)), ContentType: f.ContentType, Headers: f.Headers,
 	}
 	if n, err := strconv.ParseInt(s.Header.Get("Nats-Msg-Size"), 10, 64); err == nil && len(s.Data) == 0 {
 		d.Size = n // the server left the payload out

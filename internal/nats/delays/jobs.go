@@ -23,10 +23,8 @@ import (
 func Describe(subj names.Delayed, h nats.Header) queue.DelayedJob {
 	f := headers.ReadOwn(h)
 	return queue.DelayedJob{
-		Job: delayed.Job{
-			Handle: subj.Handle, Line: subj.Class + "." + subj.Token, ID: f.ID, Published: f.PublishedAt, Stored: f.StoredAt, Due: subj.Due,
-			Kind: f.Kind, Lock: f.Lock, LockLimit: f.LockLimit, Loose: !headers.HasWindow(h),
-		},
+		Handle: subj.Handle, Line: subj.Class + "." + subj.Token, ID: f.ID, Published: f.PublishedAt, Stored: f.StoredAt, Due: subj.Due,
+		Kind: f.Kind, Lock: f.Lock, LockLimit: f.LockLimit, Loose: !headers.HasWindow(h),
 		Plan: f.Plan, Expires: f.ExpiresAt, Replaces: ParseReplacement(f.Replacement),
 	}
 }

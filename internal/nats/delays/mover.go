@@ -101,7 +101,7 @@ type mover struct {
 
 func (d *Delays) newMover(queue string, def config.Queue, stalled *stall) *mover {
 	return &mover{
-		Delays: d, queue: queue, backlog: newBacklog(def), streamProgress: streamProgress{nextClassList: map[string]time.Time{}},
+		Delays: d, queue: queue, backlog: newBacklog(def), nextClassList: map[string]time.Time{},
 		upcoming: map[string]upcoming{}, oversized: map[string]bool{}, unreadable: map[string]error{}, kept: map[string]transfer{},
 		refused: map[string]bool{}, stalled: stalled,
 	}

@@ -7,7 +7,6 @@ import (
 
 	"github.com/nats-io/nats.go"
 
-	"github.com/fairlead/fairlead/internal/core/journal"
 	"github.com/fairlead/fairlead/internal/core/queue"
 	"github.com/fairlead/fairlead/internal/leader"
 	"github.com/fairlead/fairlead/internal/testkit/expect"
@@ -73,7 +72,7 @@ func TestEachFieldArrivesAlone(t *testing.T) {
 }
 
 func TestAPlainAckHasNoExtras(t *testing.T) {
-	ack := queue.Settlement{Seq: 7, Delivery: journal.Delivery{Boot: "b", Take: 9}, Result: queue.Ack}
+	ack := queue.Settlement{Seq: 7, Boot: "b", Take: 9, Result: queue.Ack}
 	expect.Equal(t, "the JSON section", string(requestJSON(&leader.Request{Settle: []queue.Settlement{ack, ack}})), "{}")
 }
 

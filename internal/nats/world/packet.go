@@ -8,7 +8,6 @@ import (
 
 	"github.com/nats-io/nats.go"
 
-	"github.com/fairlead/fairlead/internal/core/journal"
 	"github.com/fairlead/fairlead/internal/core/queue"
 	"github.com/fairlead/fairlead/internal/leader"
 	"github.com/fairlead/fairlead/internal/nats/headers"
@@ -240,7 +239,7 @@ func readRequest(f *fieldReader, r *leader.Request) {
 	}
 	f.each(func() {
 		r.Settle = append(r.Settle, queue.Settlement{
-			Seq: f.number(), Delivery: journal.Delivery{Boot: f.text(), Take: f.number()}, Result: queue.Result(f.text()),
+			Seq: f.number(), Boot: f.text(), Take: f.number(), Result: queue.Result(f.text()),
 			Delay: time.Duration(f.number()), Reason: f.text(), Fence: f.number(), Again: f.flag(), By: f.text(),
 		})
 	})

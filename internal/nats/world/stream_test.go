@@ -73,7 +73,7 @@ func TestNothingIsRemovedWhileItCannotBeRead(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer line.Close()
-			w := &World{Parts: Parts{Wire: line, Names: names.New("fl", "b")}, name: "q"}
+			w := &World{Wire: line, Names: names.New("fl", "b"), name: "q"}
 			for _, seq := range []uint64{7, 9} {
 				store.Unreadable.Store(seq)
 				if err := w.remove(c.op); !errors.Is(err, wire.ErrUnreadable) || store.Removals.Load() != 0 {

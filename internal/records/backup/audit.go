@@ -135,8 +135,8 @@ func (a *journalAudit) appendRecord(ops []journal.Op) streamfile.Entry {
 	e := &a.newest
 	e.Sequence++
 	record := journal.Record{
-		Writing: journal.Writing{By: wal.BackupAuthor, N: e.Sequence - a.head.Last},
-		Term:    a.head.Term, From: a.head.From, Features: a.head.Features, Stream: a.state.Stream, Ops: ops,
+		By: wal.BackupAuthor, N: e.Sequence - a.head.Last,
+		Term: a.head.Term, From: a.head.From, Features: a.head.Features, Stream: a.state.Stream, Ops: ops,
 	}
 	e.Body = record.Encode(nil)
 	e.HeaderSize, e.PayloadSize = 0, int64(len(e.Body))

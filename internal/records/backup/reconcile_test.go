@@ -90,7 +90,7 @@ func finishing(origin uint64) wire.Stored {
 	record := journal.Record{Term: 1, Seen: journal.Mark{Seq: 7, At: began}, Stream: &journal.Stream{Origin: origin}, Ops: []journal.Op{
 		{Kind: journal.Done, Seq: 2, Why: journal.Cancelled, Line: "d._"}, {Kind: journal.Clean, Seqs: []uint64{2}},
 		{Kind: journal.Done, Seq: 3, Why: journal.Cancelled, Line: "d._"}, {Kind: journal.Done, Seq: 4, Why: journal.Cancelled, Line: "d._"},
-		{Kind: journal.Out, Seq: 6, Line: "d._", Attempt: 1, Delivery: journal.Delivery{Boot: "a", Take: 1}},
+		{Kind: journal.Out, Seq: 6, Line: "d._", Attempt: 1, Boot: "a", Take: 1},
 	}}
 	return wire.Stored{Subject: "fl.j.q", Seq: 1, Data: record.Encode(nil)}
 }

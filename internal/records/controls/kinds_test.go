@@ -17,7 +17,7 @@ type tombstoneBucket struct {
 func (b *tombstoneBucket) KeepDeleted(prefixes ...string) { b.prefixes = prefixes }
 
 func TestKindPausesAreStoredApart(t *testing.T) {
-	b := &tombstoneBucket{fakeBucket: fakeBucket{records: map[string][]byte{"kindpause.q": nil, "kindpause.q.=": nil}}}
+	b := &tombstoneBucket{records: map[string][]byte{"kindpause.q": nil, "kindpause.q.=": nil}}
 	s := New(b, "one", hclog.NewNullLogger(), func(string) {})
 	for _, queue := range []string{"q", "q2"} {
 		if _, err := s.PauseKind(t.Context(), queue, "mail"); err != nil {

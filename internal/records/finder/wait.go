@@ -144,7 +144,7 @@ type asyncWait struct {
 // awaitAsync repeats a query in the background, until all jobs in the result have ended or the given duration has
 // passed. It then calls the callback once, on a new goroutine, so the callback is allowed to block.
 func (f *Finder) awaitAsync(ctx context.Context, queue string, q tracker.Query, wait time.Duration, done func(tracker.Result, error)) {
-	w := &asyncWait{waiter: waiter{queue: queue}, finder: f, ctx: ctx, query: q, until: time.Now().Add(wait)}
+	w := &asyncWait{queue: queue, finder: f, ctx: ctx, query: q, until: time.Now().Add(wait)}
 	w.next = time.AfterFunc(math.MaxInt64, w.runRound)
 	watch := &tracker.Watch{Inbox: f.Inbox}
 	w.query.Watch = watch

@@ -59,7 +59,7 @@ func (x *queuedIndex) kindOf(n kindNumber) string {
 // When you add a message field that lookups or cancellations need, and the row does not store it, extend the condition
 // in this function. Messages with that field are then read from the stream.
 func rowOf(m *queue.Message) queuedRow {
-	row := queuedRow{subject: m.Line, kindName: m.Kind, id: jobindex.IDOf(m.ID), summary: summary{delay: m.Delay > 0}}
+	row := queuedRow{subject: m.Line, kindName: m.Kind, id: jobindex.IDOf(m.ID), delay: m.Delay > 0}
 	if m.ID != "" && !m.Stored.IsZero() && m.Expires.IsZero() && m.Delayed == "" && !m.Retried && m.Replaces == nil && m.Lock == "" && m.RerunOf == "" {
 		row.stored, row.fingerprint = m.Stored.UnixNano(), jobindex.FingerprintOf(m.Line, m.ID)
 	}

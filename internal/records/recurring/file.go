@@ -52,7 +52,7 @@ func readFileRecord(b Bucket, queue string) (record fileRecord) {
 // record lacks the schedule, or was written for a different cron expression, time zone or interval, the schedule starts
 // afresh at the given time.
 func (r fileRecord) schedule(c config.Schedule, now time.Time) *Schedule {
-	s := &Schedule{Ref: timetable.Ref{Key: c.Key, Name: c.Name}, Times: timetable.TimesOf(c), Header: headerOf(c), Data: []byte(c.Data), configured: true}
+	s := &Schedule{Key: c.Key, Name: c.Name, Times: timetable.TimesOf(c), Header: headerOf(c), Data: []byte(c.Data), configured: true}
 	p := r[c.Name]
 	s.Progress = timetable.Progress{Through: p.Through, Last: p.Last, Error: p.Error, Refused: p.Refused}
 	if p.Times != timesText(s.Times) {

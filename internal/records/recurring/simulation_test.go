@@ -314,7 +314,7 @@ func TestTheSimulationSeesDoubledTicks(t *testing.T) {
 }
 
 func every(key, name string, d time.Duration) Schedule {
-	return Schedule{Ref: timetable.Ref{Key: key, Name: name}, Times: timetable.Times{Every: d}}
+	return Schedule{Key: key, Name: name, Times: timetable.Times{Every: d}}
 }
 
 func TestRefusedTicksDelayNoOtherTenant(t *testing.T) {

@@ -142,6 +142,6 @@ func endedDelayedJob(def *config.Queue, handle string, d *journal.Delayed) api.J
 // nothing if the queue has no history.
 func (t *Tracker) recordAttempt(seq uint64, state api.JobState, enqueued time.Time, a api.JobAttempt) {
 	if t.q.Definition().History != nil {
-		t.record(history.Entry{Job: api.Job{Seq: seq, State: state, EnqueuedAt: enqueued, Attempt: a.Attempt, Attempts: []api.JobAttempt{a}}})
+		t.record(history.Entry{Seq: seq, State: state, EnqueuedAt: enqueued, Attempt: a.Attempt, Attempts: []api.JobAttempt{a}})
 	}
 }

@@ -30,7 +30,7 @@ func (t *Tracker) restoreEnds(acks leader.LastAcks) {
 		// A record that removes a job's message has waited for the job's entry. A job that an erasure covers must not return.
 		m, stored := t.q.State().Remains.Get(ack.Seq)
 		if stored && ack.Seq > t.q.State().Ledger.Tenants[queue.AddressOf(t.q.Definition(), m.Line).Key].ErasedTo {
-			t.record(history.Entry{Job: api.Job{Seq: ack.Seq, State: api.JobDone, EndedAt: ended.UTC()}, Restored: true, Bare: ack.Bare})
+			t.record(history.Entry{Seq: ack.Seq, State: api.JobDone, EndedAt: ended.UTC(), Restored: true, Bare: ack.Bare})
 		}
 	}
 	t.flush()

@@ -124,7 +124,7 @@ func (s *search) reserve() (r Result, err error) {
 func (s *search) nextPage() (page, error) {
 	switch {
 	case s.Seq > 0:
-		return page{refs: []ref{{source: fromQueue, Place: idkeeper.Place{Seq: s.Seq}}}}, nil
+		return page{refs: []ref{{source: fromQueue, Seq: s.Seq}}}, nil
 	case s.ID != "":
 		return s.pageOfID()
 	default:

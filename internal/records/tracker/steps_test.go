@@ -29,7 +29,7 @@ func TestEachWatchIsToldOnceAndLeavesNothing(t *testing.T) {
 }
 
 func TestAPageOfAnIDKeepsOnlyThePlacesBehindItsCursor(t *testing.T) {
-	s := &search{Query: Query{ID: "nightly", Max: 2, After: Cursor{Source: fromID, Rank: 12}}}
+	s := &search{ID: "nightly", Max: 2, After: Cursor{Source: fromID, Rank: 12}}
 	var refs []ref
 	for step := uint64(0); step < 30; step += 10 {
 		var found []idkeeper.Place

@@ -19,7 +19,7 @@ func withScheduler(t *testing.T, test func(*testing.T, *servicetest.Fixture, *Sc
 }
 
 func everySecond(key, name string) recurring.Schedule {
-	return recurring.Schedule{Ref: timetable.Ref{Key: key, Name: name}, Times: timetable.Times{Every: time.Second}}
+	return recurring.Schedule{Key: key, Name: name, Times: timetable.Times{Every: time.Second}}
 }
 
 func TestPagesOfAnySizeListEachScheduleOnce(t *testing.T) {

@@ -90,12 +90,7 @@ func (n *Node) RemoveAdHocLocked(name string) bool {
 
 // evictAdHocLocked removes the least recently used ad hoc capsule. It returns false if all of them are in use.
 func (n *Node) evictAdHocLocked() bool {
-	for _, name := range n.unusedAdHoc(0) {
-		if n.RemoveAdHocLocked(name) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(n.unusedAdHoc(0), n.RemoveAdHocLocked)
 }
 
 // unusedAdHoc returns the names of the ad hoc capsules that no worker has used for at least the given duration, the

@@ -59,7 +59,7 @@ func TestAShortDedupWindowGetsOneWarning(t *testing.T) {
 
 func TestARowThatHasWaitedFiveMinutesIsAWarning(t *testing.T) {
 	s, _ := newTestState()
-	refusal := relaywatch.Refusal{Row: relaywatch.Row{ID: "17", Queue: "mail"}, Err: &api.Error{Code: api.CodeBadRequest, Message: "it quotes the row"}}
+	refusal := relaywatch.Refusal{ID: "17", Queue: "mail", Err: &api.Error{Code: api.CodeBadRequest, Message: "it quotes the row"}}
 	s.recordRound(began, relaywatch.Round{Refusals: []relaywatch.Refusal{refusal}})
 	for _, c := range []struct {
 		age, sinceRefusal time.Duration

@@ -31,8 +31,8 @@ import (
 // levels are counted at the lowest level.
 func statusOf(def config.Queue, n *queue.Numbers, delayed []uint64) *api.QueueStatus {
 	q := &api.QueueStatus{
-		QueueSummary: api.QueueSummary{Name: def.Name, Levels: def.Levels, Bytes: n.Bytes, HeldBack: append([]api.HeldBack{}, n.Held...)},
-		LevelStats:   make([]api.LevelStat, def.Levels), Keys: []api.KeyStat{}, KeysTotal: n.Total, Lost: n.Lost, Usage: n.Usage,
+		Name: def.Name, Levels: def.Levels, Bytes: n.Bytes, HeldBack: append([]api.HeldBack{}, n.Held...),
+		LevelStats: make([]api.LevelStat, def.Levels), Keys: []api.KeyStat{}, KeysTotal: n.Total, Lost: n.Lost, Usage: n.Usage,
 	}
 	for i, counted := range n.Levels {
 		addLevel(&q.LevelStats[min(i, def.Levels-1)], counted)
