@@ -41,7 +41,7 @@ func RenderAs(t *testing.T, folder, release string, values ...string) (objects [
 	if err != nil {
 		t.Fatalf("installing Helm: %v", err)
 	}
-	cmd := exec.CommandContext(t.Context(), helm, "template", release, folder, "--namespace", "shop", "--kube-version", "1.37.0")
+	cmd := exec.CommandContext(t.Context(), helm, "template", release, folder, "--namespace", "shop", "--kube-version", "1.38.0")
 	dir := t.TempDir()
 	for i, text := range values {
 		file := filepath.Join(dir, fmt.Sprint(i, ".yaml"))
