@@ -44,8 +44,8 @@ tenants, whose many jobs would otherwise dominate the figures.`,
 	}
 	slots := addNumberFlag(command, "slots", 16, 100_000, "how many jobs run at once")
 	load := addNumberFlag(command, "load", 90, 1000, "how busy the simulated workers are, in percent; the arrival times are scaled to produce this load")
-	spareSlots := command.Flags().Bool("spare-slots", false, "add the row spare: sharing by time with fair_share.spare_slots")
-	slowStart := command.Flags().Bool("slow-start", false, "add the rows spare and slow; slow has fair_share.slow_start too, as fairlead init sets it")
+	spareSlots := command.Flags().Bool("spare-slots", false, "add the row \"spare\", which shares worker time and turns on fair_share.spare_slots")
+	slowStart := command.Flags().Bool("slow-start", false, "add the rows \"spare\" and \"slow\"; \"slow\" also turns on fair_share.slow_start, as the recommended preset does")
 	format := addFormatFlags(command)
 	command.RunE = func(_ *cobra.Command, args []string) error {
 		f, err := format()
@@ -117,7 +117,8 @@ func (a *app) replay(path string, f replay.Format, o replay.Options, extra confi
 	for _, note := range trace.Notes {
 		fmt.Fprintln(a.stderr, "replay:", note)
 	}
-	report := fmt.Sprintf("%d jobs of %d tenants on %d slots\nORDER    MISPLACED    WAIT P50    WAIT P99\n", len(trace.Jobs), trace.Tenants, o.Slots)
+	var report strings.Builder
+	fmt.Fprintf(&report, "%d jobs of %d tenants on %d slots\nORDER    MISPLACED    WAIT P50    WAIT P99\n", len(trace.Jobs), trace.Tenants, o.Slots)
 	for _, mode := range []struct {
 		name  string
 		share config.FairShare
@@ -136,8 +137,8 @@ func (a *app) replay(path string, f replay.Format, o replay.Options, extra confi
 		if err != nil {
 			return err
 		}
-		report += fmt.Sprintf("%-8s %7.1f %% %9.2f s %9.2f s\n", mode.name, 100*r.Misplaced, r.P50.Seconds(), r.P99.Seconds())
+		fmt.Fprintf(&report, "%-8s %7.1f %% %9.2f s %9.2f s\n", mode.name, 100*r.Misplaced, r.P50.Seconds(), r.P99.Seconds())
 	}
-	fmt.Fprint(a.stdout, report)
+	fmt.Fprint(a.stdout, report.String())
 	return nil
 }

@@ -87,7 +87,7 @@ func (r *bulkRerun) plan(ctx context.Context, q api.JobQuery) (_ []uint64, err e
 	if resume == "" {
 		r.token.until = plan.Until.Add(time.Microsecond - 1).Truncate(time.Microsecond)
 	}
-	r.result = bulkReruns{Reruns: api.Reruns{Jobs: []api.Rerun{}, Failed: []api.FailedRerun{}}, Skipped: plan.Skipped, Unsearched: plan.Unsearched}
+	r.result = bulkReruns{Jobs: []api.Rerun{}, Failed: []api.FailedRerun{}, Skipped: plan.Skipped, Unsearched: plan.Unsearched}
 	r.warnUnsearched(plan.Unsearched)
 	return plan.Seqs, nil
 }
@@ -113,7 +113,7 @@ func (r *bulkRerun) copyAll(ctx context.Context, seqs []uint64) error {
 	defer func() { _ = bar.Finish() }()
 	for batch := range slices.Chunk(seqs, api.MaxRerunBatch) {
 		if err := r.copyBatch(ctx, batch); err != nil {
-			return fmt.Errorf("stopped with %d of %d copies confirmed: %w. To go on without a second copy, %s",
+			return fmt.Errorf("stopped with %d of %d copies confirmed: %w. To continue where it stopped, %s",
 				len(r.result.Jobs), len(seqs), cmp.Or(context.Cause(ctx), err), advice)
 		}
 		_ = bar.Add(len(batch))
