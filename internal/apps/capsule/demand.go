@@ -4,7 +4,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/config"
 	"github.com/fairlead/fairlead/internal/broker"
 	"github.com/fairlead/fairlead/internal/core/queue"
@@ -189,10 +188,9 @@ func (c *Capsule) Status() Status {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now := time.Now()
-	s := Status{CapsuleStatus: api.CapsuleStatus{
+	s := Status{
 		Name: c.o.Name, Concurrency: c.concurrency, Pulls: len(c.pulls), Credit: c.currentOffer(c.emptying, now).credit, InFlight: c.reportedInFlight(), Delivered: c.delivered,
-		Takes: c.takes, EmptyTakes: c.emptyTakes, Demand: c.hasDemand(now), Limited: c.limitedLocked(now), Failing: c.failsJobs() && c.hasDemand(now),
-	}, Isolating: c.isolating(now), LastDelivery: c.lastDelivery}
+		Takes: c.takes, EmptyTakes: c.emptyTakes, Demand: c.hasDemand(now), Limited: c.limitedLocked(now), Failing: c.failsJobs() && c.hasDemand(now), Isolating: c.isolating(now), LastDelivery: c.lastDelivery}
 	if _, _, known := c.workerSlots(now); known {
 		s.Slots = c.capacity.declared
 	}
