@@ -28,7 +28,7 @@ const (
 	NoPrefetchIsolation   Prefetch = "isolation"         // a job may have crashed a worker
 	NoPrefetchStandby     Prefetch = "standby"           // the capsule leaves a queue's jobs to others
 	NoPrefetchDraining    Prefetch = "draining"
-	NoPrefetchFewHandlers Prefetch = "few_handlers" // slots are kept for quiet tenants, and the worker cannot spare a handler
+	NoPrefetchFewHandlers Prefetch = "few_handlers" // slots are kept for quiet tenants, and the worker has under four
 	NoPrefetchBacklog     Prefetch = "no_backlog"
 )
 

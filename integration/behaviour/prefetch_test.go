@@ -20,7 +20,6 @@ import (
 // prefetchFleet is one agent whose writes take 7 ms, and Go workers whose jobs take about 10 ms.
 type prefetchFleet struct {
 	*harness.Agent
-	link     *harness.Link
 	hangs    atomic.Bool // the jobs of the tenant "busy" last until their worker stops
 	finished atomic.Int64
 
@@ -34,7 +33,7 @@ func startPrefetchFleet(t *testing.T, settings, capsules string) *prefetchFleet 
 	yaml := "defaults: {preset: recommended, storage: {size: 256MiB}}\nqueues: [{name: q, " + settings + "}]\n" + capsules
 	a := harness.StartAgent(t, harness.Settings{NATS: link.URL, YAML: yaml})
 	link.Change(harness.LinkState{Delay: 3500 * time.Microsecond})
-	return &prefetchFleet{Agent: a, link: link, starts: map[uint64]time.Time{}}
+	return &prefetchFleet{Agent: a, starts: map[uint64]time.Time{}}
 }
 
 func (f *prefetchFleet) flood(jobs int, fields string) {
@@ -188,7 +187,7 @@ func TestAWorkerLearnsWhyItMayNotPrefetch(t *testing.T) {
 		{settings: "single_active_consumer: true", says: "single active consumer"},
 		{settings: "retry: {max_attempts: 2}", says: "fewer than three attempts"},
 		{capsules: "capsules: [{name: q, queues: [q], concurrency: 100}]", says: "a fixed concurrency"},
-		{handlers: 3, says: "too few handlers"},
+		{handlers: 3, says: "fewer than four handlers"},
 	} {
 		harness.RunVirtually(t, c.settings+c.says, func(t *testing.T) {
 			f, handlers := startPrefetchFleet(t, c.settings, c.capsules), 8
@@ -201,20 +200,6 @@ func TestAWorkerLearnsWhyItMayNotPrefetch(t *testing.T) {
 			time.Sleep(500 * time.Millisecond)
 			harness.WantText(t, f.MustRun("workers", "-o", "table"), c.says)
 			harness.WantText(t, f.MustRun("workers", "-o", "json"), fmt.Sprintf(`"slots": %d,`, handlers))
-		})
-	}
-}
-
-func TestASmallWorkerKeepsAHandlerOnlyIfWritesAreSlow(t *testing.T) {
-	for delay, want := range map[time.Duration]api.Prefetch{200 * time.Microsecond: api.NoPrefetchFewHandlers, 3500 * time.Microsecond: api.PrefetchKeepOne} {
-		harness.RunVirtually(t, delay.String(), func(t *testing.T) {
-			f := startPrefetchFleet(t, "", "")
-			f.link.Change(harness.LinkState{Delay: delay})
-			f.Publish("q", "x", api.HeaderKey, "quiet")
-			f.flood(500, "")
-			f.work(1, 4, client.Prefetch(3))
-			time.Sleep(500 * time.Millisecond)
-			harness.WantText(t, f.MustRun("workers", "-o", "json"), fmt.Sprintf(`"prefetch": %q`, want))
 		})
 	}
 }

@@ -41,7 +41,7 @@ var prefetchObstacles = map[api.Prefetch]string{
 	api.NoPrefetchIsolation:   "a job that may have crashed a worker must run in isolation",
 	api.NoPrefetchStandby:     "its capsule is a standby, or is failing its jobs",
 	api.NoPrefetchDraining:    "the agent is draining",
-	api.NoPrefetchFewHandlers: "it has too few handlers to keep one free for quiet tenants",
+	api.NoPrefetchFewHandlers: "it has fewer than four handlers, and a queue keeps slots for quiet tenants",
 	api.NoPrefetchBacklog:     "it has not met a backlog of short jobs",
 }
 

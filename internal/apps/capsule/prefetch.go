@@ -17,10 +17,8 @@ const (
 	backlogLife   = 100 * time.Millisecond
 	// keptSlotsLife is how long workers keep a handler for quiet tenants after a leader has last kept a slot.
 	keptSlotsLife = time.Minute
-	// Below minHandlersToKeepOne, a worker would lose more by keeping a handler than it gains. While takes are faster than
-	// slowTake, it gains little, and needs twice as many handlers.
+	// minHandlersToKeepOne is the size below which a worker would lose more by keeping a handler than it gains.
 	minHandlersToKeepOne = 4
-	slowTake             = 3 * time.Millisecond
 	// minAttemptsToPrefetch is the max_attempts from which a worker's crash does not count against its waiting jobs.
 	minAttemptsToPrefetch = 3
 )
@@ -39,11 +37,8 @@ func (c *Capsule) noteBacklog(s *source, keepsSlots bool, now time.Time) {
 func (c *Capsule) Prefetch(handlers int) api.Prefetch {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	now, minHandlers := time.Now(), 2*minHandlersToKeepOne
+	now := time.Now()
 	for _, s := range c.sources {
-		if s.latency >= slowTake {
-			minHandlers = minHandlersToKeepOne
-		}
 		switch obstacle := obstacleIn(&s.def); {
 		case obstacle != "" && s.defined:
 			return obstacle
@@ -61,7 +56,7 @@ func (c *Capsule) Prefetch(handlers int) api.Prefetch {
 		return api.NoPrefetchDraining
 	case c.isolating(now):
 		return api.NoPrefetchIsolation
-	case keepsOne && handlers < minHandlers:
+	case keepsOne && handlers < minHandlersToKeepOne:
 		return api.NoPrefetchFewHandlers
 	case now.Sub(c.backlogAt) >= backlogLife:
 		return api.NoPrefetchBacklog
