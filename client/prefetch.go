@@ -15,10 +15,11 @@ const (
 	timeLimitShares  = 20
 	// prefetchPause is how long the worker prefetches nothing after such a wait, or after a job with a lock.
 	prefetchPause = time.Second
-	// While jobs wait, no handler needs the next pull at once. It is deferred until it can ask for one part in batchShares of
-	// the allowance, or for as many jobs as wait. Results wait up to batchWait to travel with it.
-	batchShares = 3
-	batchWait   = 20 * time.Millisecond
+	// While jobs wait, no handler needs the next pull at once. From an allowance of batchFrom jobs for each handler, it is
+	// deferred until it can ask for a job for each handler, or for as many jobs as wait. Results wait up to batchWait to travel
+	// with it. With longer jobs, that would save little, and delay an urgent job for too long.
+	batchFrom = 3
+	batchWait = 20 * time.Millisecond
 )
 
 // Prefetch lets the worker hold up to n further jobs for each handler, so that a free handler need not wait for the agent.
@@ -79,7 +80,7 @@ func (w *worker) allowance(now time.Time) int {
 
 // batching returns the least number of jobs that a pull asks for, and how long a result waits for such a pull.
 func (w *worker) batching(allowance int) (least int, wait time.Duration) {
-	if least = min(len(w.buffer.waiting), allowance/batchShares, w.maxPerPull); least > 1 {
+	if least = min(len(w.buffer.waiting), w.concurrency, w.maxPerPull); least > 1 && allowance >= batchFrom*w.concurrency {
 		return least, batchWait
 	}
 	return 1, linger

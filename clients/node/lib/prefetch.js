@@ -16,7 +16,8 @@ const WINDOW = 100; // ms within which a worker must have finished as many jobs 
 const PATIENCE = 200;
 const TIME_LIMIT_SHARES = 20;
 const PAUSE = 1000; // ms in which the worker prefetches nothing after such a wait, or after a job with a lock
-const BATCH_SHARES = 3; // while jobs wait, a pull is deferred until it can ask for one part in so many of the allowance
+// From an allowance of so many jobs for each handler, a pull is deferred until it can ask for one job each, or for as many as wait.
+const BATCH_FROM = 3;
 
 class PrefetchBuffer {
   /** @type {Waiting[]} the oldest first */
@@ -77,7 +78,7 @@ class PrefetchBuffer {
    * Returns the least number of jobs that a pull asks for.
    * @type {(allowance: number) => number}
    */
-  least(allowance) { return Math.min(this.size, Math.floor(allowance / BATCH_SHARES)); }
+  least(allowance) { return allowance >= BATCH_FROM * this.#concurrency ? Math.min(this.size, this.#concurrency) : 0; }
 
   /** @type {(job: Job) => void} */
   noteStart({ delivery: { key } }) { this.#running.set(key, this.#runningOf(key) + 1); }

@@ -36,10 +36,10 @@ test('the allowance is what has ended in 100 ms, from the concurrency up to the 
   assert.equal(buffer.allowance(200), 12);
 });
 
-test('while jobs wait, a pull asks for a third of the allowance, or for as many as wait', () => {
+test('while short jobs wait, a pull asks for several', () => {
   const buffer = invited();
   hold(buffer, [{}, {}]);
-  assert.deepEqual([12, 3, 0].map((allowance) => buffer.least(allowance)), [2, 1, 0]);
+  assert.deepEqual([12, 11].map((allowance) => buffer.least(allowance)), [2, 0]);
   assert.deepEqual([1, 2].map((free) => new Pulls().open('session', free, 2)?.size), [undefined, 2]);
 });
 

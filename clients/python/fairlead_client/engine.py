@@ -28,7 +28,7 @@ from .errors import FairleadError, spelled
 from .held import Delivery, Handlers, Held, Settings
 from .messages import moment
 from .pause import Pause
-from .prefetch import BATCH_SHARES, Buffer
+from .prefetch import Buffer
 from .puller import Demand, Puller, Result
 from .reporter import Reporter
 from .settling import LINGER, LIST, Settlement, Settler
@@ -151,8 +151,8 @@ class Engine:
         free = self._concurrency - self._reserved - len(self._held)
         extra = least = 0
         if self._buffer:
-            allowance, waiting = self._buffer.allowance(time.monotonic()), len(self._buffer.waiting)
-            free, extra, least = free + allowance, max(allowance, waiting), min(allowance // BATCH_SHARES, waiting)
+            allowance = self._buffer.allowance(time.monotonic())
+            free, extra, least = free + allowance, max(allowance, len(self._buffer.waiting)), self._buffer.least(allowance)
         return Demand("" if self._stalled else self._session, free, self._reserved + len(self._earlier), self._running, extra, least)
 
     def end_if_final(self, refused: FairleadError) -> bool:

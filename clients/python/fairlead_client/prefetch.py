@@ -20,8 +20,8 @@ LIMIT_SHARES = 20
 PAUSE = 1.0
 """Seconds for which a worker prefetches nothing after such a wait, or after a job with a lock."""
 
-BATCH_SHARES = 3
-"""While jobs wait, a pull is deferred until it can ask for one part in so many of the allowance, or for as many jobs as wait."""
+BATCH_FROM = 3
+"""From an allowance of so many jobs for each handler, a pull is deferred until it can ask for one job each, or for as many as wait."""
 
 BATCH_WAIT = 0.02
 """Seconds that an ack waits to travel with such a pull."""
@@ -111,6 +111,10 @@ class Buffer:
         if not self._invited or len(self._ends) < self._concurrency or now < self._paused_until:
             return 0
         return len(self._ends)
+
+    def least(self, allowance: int) -> int:
+        """Return the least number of jobs that a pull asks for."""
+        return min(self._concurrency, len(self.waiting)) if allowance >= BATCH_FROM * self._concurrency else 0
 
     def add(self, held: Held, data: bytes, now: float, *, prefetched: bool) -> None:
         """Let a job wait that has just arrived."""

@@ -157,10 +157,10 @@ class TestAllowance(Rules):
         self.wait(0.002)
         self.assertEqual(self.demand()[1], 4)
 
-    def test_while_jobs_wait_a_pull_asks_for_a_third_of_it_or_for_as_many_as_wait(self):
+    def test_while_short_jobs_wait_a_pull_asks_for_one_for_each_handler_or_for_as_many_as_wait(self):
         self.finish(12)
         self.deliver(*"abcdef")
-        self.assertEqual(self.engine.demand().least, 2)
+        self.assertEqual((self.engine.demand().least, self.engine._buffer.least(11)), (2, 0))
         self.deliver(*"ghijkl")
         self.assertEqual(self.engine._puller._next_size(self.engine.demand()), 4)
         self.deliver("m")

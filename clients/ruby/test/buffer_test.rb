@@ -68,10 +68,10 @@ class BufferTest < Minitest::Test
     assert_equal [0, 0, 0, 4, 5, 6, 7, 8, 8, 8], (Array.new(10) { run_quick_jobs(1) && @state.allowance })
   end
 
-  def test_while_jobs_wait_a_pull_asks_for_a_third_of_the_allowance_or_for_as_many_as_wait
+  def test_while_short_jobs_wait_a_pull_asks_for_several
     deliver([*1..6])
 
-    assert_equal [2, 1, 0], ([12, 3, 0].map { |allowance| @buffer.least(allowance) })
+    assert_equal [2, 0], ([12, 11].map { |allowance| @buffer.least(allowance) })
     assert_equal [nil, 2], ([1, 2].map { |free| @state.pulls.wanted("s1", free, 2) })
   end
 

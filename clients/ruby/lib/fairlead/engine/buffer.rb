@@ -12,7 +12,8 @@ module Fairlead
       INVITATIONS = %w[all keep_one].freeze
       PATIENCE = 0.2 # seconds after which a waiting job goes back
       TIME_LIMIT_SHARES = 20 # it also goes back after one part in so many of its time limit
-      BATCH_SHARES = 3 # while jobs wait, a pull is deferred until it can ask for one part in so many of the allowance
+      # From an allowance of so many jobs for each handler, a pull is deferred until it can ask for one job each, or for as many as wait.
+      BATCH_FROM = 3
       BATCH_WAIT = 0.02 # seconds that an ack waits to travel with such a pull
 
       # +job+ is the Held, and +frame+ has its metadata and its payload. +received+ is a Unix time, and +due+ is when it goes back.
@@ -57,7 +58,7 @@ module Fairlead
       def extra_slots(allowance) = [allowance, @waiting.size].max
 
       # The least number of jobs that a pull asks for.
-      def least(allowance) = [allowance / BATCH_SHARES, @waiting.size].min
+      def least(allowance) = allowance >= BATCH_FROM * @concurrency ? [@concurrency, @waiting.size].min : 0
 
       # Notes the header Fairlead-Prefetch of a response, or nil.
       def note_invitation(invitation, session)
