@@ -262,7 +262,7 @@ func collectAtShare(out sink, q *api.QueueStatus) {
 
 // collectStopped exports which of a queue's stores keep jobs from starting.
 func collectStopped(out sink, q *api.QueueStatus) {
-	stopped := map[api.Store]uint64{api.StoreJobs: 0, api.StoreSteps: 0, api.StoreRetrying: 0, api.StoreJournal: 0}
+	stopped := map[api.Store]uint64{api.StoreSteps: 0, api.StoreRetrying: 0, api.StoreJournal: 0}
 	for _, store := range q.StoppedBy {
 		stopped[store] = 1
 	}
