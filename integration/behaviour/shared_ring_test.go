@@ -65,45 +65,35 @@ func TestASharedRingEvictsFromItsLargestTenant(t *testing.T) {
 	}
 }
 
-func TestFailedJobsThatWaitLeaveRoomForOtherTenants(t *testing.T) {
-	for _, slots := range []int{1, 12} {
-		harness.RunVirtually(t, fmt.Sprint(slots, " slots"), func(t *testing.T) {
-			a := startJobsQueue(t, "fair_share: {storage: true}, dead_letters: {overflow: ring}, "+
-				"storage: {dead_letter_bytes: 1MiB}, limits: {max_messages: 40, overflow: ring}").At(1)
-			app := a.App("main")
-			for range 100 {
-				a.Batch("jobs", harness.BatchJobs(min(slots, 4), strings.Repeat("x", 30_000), harness.BatchJob{Key: "busy"})...)
-				for _, d := range app.Pull(slots, 0) {
-					a.SettleOne(d, api.Settlement{Result: api.Reject})
+func TestFailedJobsThatWaitDoNotLockOtherTenantsOut(t *testing.T) {
+	for _, letters := range []string{"{overflow: ring}", "{overflow: wait}", "{overflow: ring, evicted: true}"} {
+		harness.RunVirtually(t, letters, func(t *testing.T) {
+			a := startJobsQueue(t, "fair_share: {storage: true}, history: 1h, dead_letters: "+letters+
+				", storage: {dead_letter_bytes: 1MiB}, limits: {max_messages: 10, overflow: ring}").At(1)
+			var oldest uint64
+			for app := a.App("main"); a.Queue("jobs").FailedWaiting < 10; time.Sleep(time.Second) {
+				seq := a.Publish("jobs", strings.Repeat("x", 100_000), api.HeaderKey, "busy").Seq
+				if a.Queue("jobs").FailedWaiting == 0 {
+					oldest = seq
 				}
-				time.Sleep(500 * time.Millisecond)
+				a.SettleOne(app.Hold(1)[0], api.Settlement{Result: api.Reject})
 			}
-			harness.Equal(t, "the status names the tenant", a.HasWarning("tenant busy", "cannot evict", "starts no new job"), true)
-			for range 3 {
-				a.Publish("jobs", "x", api.HeaderKey, "quiet")
+			harness.Equal(t, "the failing tenant's publish", tryPublishAtLevel(a, 0, "busy", "x"), "max_messages")
+			a.Publish("jobs", "q1", api.HeaderKey, "quiet")
+			a.BatchText("jobs", []byte(strings.Repeat(`{"data":"q","key":"quiet"}`+"\n", 4)))
+			harness.Equal(t, "the waiting jobs", listWaiting(a), "q1 q q q q")
+			a.Publish("jobs", "q6", api.HeaderKey, "quiet")
+			harness.Equal(t, "the waiting jobs, beyond the share", listWaiting(a), "q q q q q6")
+			harness.Equal(t, "the failed jobs that are left", a.Queue("jobs").FailedWaiting, 5)
+			var job api.Job
+			if err := a.AdminCall("GET", fmt.Sprint("/v1/queues/jobs/jobs/", oldest), "", &job); err != nil {
+				t.Fatal(err)
 			}
-			for _, d := range app.Take(3, 1) {
-				harness.Equal(t, "the tenant that runs", d.Key, "quiet")
-			}
+			harness.Equal(t, "the oldest of them", job.State, api.JobEvicted)
 			a.MustRun("dead", "purge", "jobs", "--yes")
-			harness.Equal(t, "after a purge, the tenant that runs", app.Take(1, 1)[0].Key, "busy")
+			harness.Equal(t, "the failed jobs after a purge", a.Queue("jobs").FailedWaiting, 0)
 		})
 	}
-}
-
-func TestFailuresThatBecomeDeadLettersDoNotSlowARing(t *testing.T) {
-	harness.Virtually(t, func(t *testing.T) {
-		a := startJobsQueue(t, sharedRing).At(1)
-		for range 3 {
-			a.Batch("jobs", harness.BatchJobs(10, "x", harness.BatchJob{Key: "a"})...)
-			began := time.Now()
-			for _, d := range a.App("main").Hold(10) {
-				a.SettleOne(d, api.Settlement{Result: api.Reject})
-			}
-			harness.Equal(t, "ten jobs start at once", time.Since(began) < 500*time.Millisecond, true)
-			time.Sleep(100 * time.Millisecond)
-		}
-	})
 }
 
 func TestABatchOfSeveralTenantsFillsASharedRingEvenly(t *testing.T) {

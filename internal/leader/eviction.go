@@ -125,9 +125,13 @@ func (l *leader) evict(victims []*queue.Message, reply func(*Answer)) {
 	dead := l.q.Definition().DeadLetters
 	seqs := make([]uint64, len(victims))
 	for i, m := range victims {
-		if seqs[i] = m.Seq; dead.Enabled && dead.Evicted {
+		switch seqs[i] = m.Seq; {
+		case l.q.EvictFailed(m):
+			l.dead.forget(queue.AddressOf(l.q.Definition(), m.Line).Key, m.Seq)
+			l.notifyFinishWaiters(0, nil)
+		case dead.Enabled && dead.Evicted:
 			l.q.DeadLetter(m, journal.Evicted)
-		} else {
+		default:
 			l.q.Remove(m, journal.Evicted)
 		}
 	}

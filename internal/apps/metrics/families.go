@@ -151,7 +151,7 @@ var (
 	heldBack       = gauge("fairlead_held_back_messages", "Jobs that cannot start yet. The reason label is one of "+strings.Join(holds.HeldBackNames(), ", ")+". The reason paused counts only the jobs of paused kinds.", "queue", "reason")
 	failedWaiting  = gauge("fairlead_failed_jobs_waiting", "Failed jobs that stay in their queue, because their dead letters cannot be stored yet.", "queue")
 	atShare        = gauge("fairlead_tenants_at_share", "Tenants that hold their share of a store, counted up to eight. The store label is jobs, delayed, dead_letters, steps, retrying or journal. Only with fair_share.storage.", "queue", "store")
-	storageStopped = gauge("fairlead_storage_stopped", "1 while a store is so full that some jobs do not start. The store label is jobs, steps, retrying or journal.", "queue", "store")
+	storageStopped = gauge("fairlead_storage_stopped", "1 while a store is so full that some jobs do not start. The store label is steps, retrying or journal.", "queue", "store")
 	memoryNeeded   = gauge("fairlead_leader_memory_needed_bytes", "The memory limit that the queue's agents should have. It is 0 unless the leader is near its limit.", "queue")
 	keyWaiting     = gauge("fairlead_key_waiting_messages", "One tenant's deliverable jobs. Covers only the largest tenants (see metrics.top_keys).", "queue", "key")
 	keyInFlight    = gauge("fairlead_key_in_flight_messages", "Running jobs of one tenant. Covers only the largest tenants (see metrics.top_keys).", "queue", "key")

@@ -4,14 +4,15 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/internal/core/jobs"
+	"github.com/fairlead/fairlead/internal/core/journal"
 	"github.com/fairlead/fairlead/internal/core/storage"
 )
 
 // With fair_share.storage, a ring that has reached max_messages makes room at the expense of its largest tenant, the lowest
 // level first. A job evicts a higher level only from another tenant that is beyond its share, which is an equal part of
-// max_messages. Otherwise a flood of urgent jobs would lock all other tenants out.
+// max_messages. Otherwise a flood of urgent jobs would lock all other tenants out. So would failed jobs that wait for a dead
+// letter. A tenant beyond its share therefore loses those to other tenants, once it has no waiting job left.
 
 // ringPlan chooses whose jobs a full ring evicts for a series of new jobs. Each choice counts the earlier ones as made.
 type ringPlan struct {
@@ -20,6 +21,7 @@ type ringPlan struct {
 	population int // the tenants that have jobs
 	capacity   int
 	reclaims   bool // see [Newcomer]
+	withFailed bool // see [Queue.evictsFailed]
 }
 
 // ringTenant is a tenant as a plan sees it.
@@ -27,7 +29,9 @@ type ringTenant struct {
 	key     string
 	size    int   // its jobs, in any state
 	waiting []int // by level: those that could be evicted
-	evicted int   // how many the plan evicts
+	evicted int   // how many of those the plan evicts
+	failed  int   // its failed jobs that could be evicted
+	dropped int   // how many of those the plan evicts
 }
 
 // lowest returns the lowest level that has a job to evict, or -1.
@@ -60,7 +64,7 @@ func (q *Queue) evictShared(n Newcomer) ([]*Message, Verdict) {
 	}
 	var victims []*Message
 	for _, t := range plan.tenants {
-		if t.evicted == 0 {
+		if victims = append(victims, q.oldestFailed(t.key, t.dropped)...); t.evicted == 0 {
 			continue
 		}
 		e := eviction{Messages: t.evicted, SameLine: true, SameKey: true, key: t.key}
@@ -109,6 +113,7 @@ func (q *Queue) newRingPlan(lines []string) *ringPlan {
 	}
 	q.recount()
 	p := &ringPlan{byKey: map[string]*ringTenant{}, population: q.totals.bySize.Len() + len(q.pooled.byKey), capacity: int(q.def.Limits.MaxMessages)}
+	p.withFailed = q.evictsFailed()
 	for _, t := range q.totals.bySize.top(len(lines) + busiestKeys) { // some may have nothing to evict
 		p.include(t.key, t, q.def.Levels)
 	}
@@ -130,6 +135,9 @@ func (p *ringPlan) include(key string, t *tenant, levels int) {
 		seen.size = int(t.rankIn(sizeRanking).score)
 		for _, s := range t.shares {
 			seen.waiting[s.level] = s.waiting() + s.jobs.Count(jobs.BackingOff)
+		}
+		if p.withFailed {
+			seen.failed = t.sum(countFailed)
 		}
 	}
 }
@@ -155,7 +163,7 @@ func (p *ringPlan) add(job Address) bool {
 		return t.size
 	}
 	for _, t := range p.tenants {
-		mayEvict := !p.reclaims && t.lowest() >= job.Level || t.lowest() >= 0 && t != own && t.size > share
+		mayEvict := !p.reclaims && t.lowest() >= job.Level || (t.lowest() >= 0 || t.failed > 0) && t != own && t.size > share
 		if !mayEvict || sizeOf(t) < max(sizeOf(own), 2) {
 			continue
 		}
@@ -172,28 +180,47 @@ func (p *ringPlan) add(job Address) bool {
 		p.population++
 	}
 	own.size++
-	victim.waiting[victim.lowest()]--
 	victim.size--
-	victim.evicted++
+	if level := victim.lowest(); level >= 0 {
+		victim.waiting[level]--
+		victim.evicted++
+	} else {
+		victim.failed--
+		victim.dropped++
+	}
 	return true
 }
 
 // SetFailedJobsWait tells the queue whether failed jobs stay in it, because their dead letters cannot be stored.
 func (q *Queue) SetFailedJobsWait(wait bool) { q.storage.failedWait = wait }
 
-// ringPressure returns the pressure of the tenant's failed jobs that stay in a ring. They cannot be evicted, so if they filled
-// the ring, every other tenant's publish would be refused. t may be nil.
-func (q *Queue) ringPressure(t *tenant) storage.Pressure {
-	if t == nil || !q.storage.failedWait || !storage.HoldsWholeRing(&q.def) {
-		return 0
+// evictsFailed reports whether the ring may evict failed jobs. If evicted jobs must wait for a dead letter too, that would
+// free nothing.
+func (q *Queue) evictsFailed() bool {
+	_, dropsLetters := q.def.DeadLetters.RingAge()
+	return q.storage.failedWait && storage.HoldsWholeRing(&q.def) && (dropsLetters || !q.def.DeadLetters.Evicted)
+}
+
+// oldestFailed returns up to n of a tenant's failed jobs, the lowest level and the oldest first.
+func (q *Queue) oldestFailed(key string, n int) (victims []*Message) {
+	for level := q.def.Levels - 1; level >= 0 && len(victims) < n; level-- {
+		if s := q.shares[shareKey{level, key}]; s != nil {
+			for seq := range s.jobs.Ascend(jobs.GivenUp, 0) {
+				if victims = append(victims, q.returnedVictim(seq, Newcomer{})); len(victims) == n {
+					break
+				}
+			}
+		}
 	}
-	own, all := t.sum(countFailed), countFailed(&q.jobs.Counts)
-	pressureWith := func(running int) storage.Pressure {
-		ring := storage.Store{Used: api.Amount{Count: int64(all + running)}, Limit: api.Amount{Count: q.def.Limits.MaxMessages}}
-		return ring.PressureUnlessSmall(api.Amount{Count: int64(own + running)})
+	return victims
+}
+
+// EvictFailed ends the job m without a dead letter if it has failed permanently, and reports whether that was so.
+func (q *Queue) EvictFailed(m *Message) bool {
+	hasFailed := q.state.Back[m.Seq].Final != ""
+	if hasFailed {
+		q.finishWith(m, m.Seq, journal.Evicted)
+		q.freeID(m, journal.Evicted)
 	}
-	if pressureWith(0) < storage.AtShare {
-		return 0
-	}
-	return pressureWith(t.inFlight()) // its running jobs will probably fail too
+	return hasFailed
 }

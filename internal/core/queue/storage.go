@@ -46,7 +46,6 @@ var sharedStores = [...]struct {
 	{api.StoreSteps, "steps", "If its jobs do not end, raise storage.step_bytes, or run fairlead purge %[1]s --key %[2]s. Dead letters keep their steps until you run fairlead dead purge %[1]s --key %[2]s", true},
 	{api.StoreRetrying, "jobs that sleep or retry", "If they do not end, raise limits.max_retrying and storage.journal_bytes, or run fairlead purge %s --key %s", true},
 	{api.StoreJournal, "the states of jobs", "Raise storage.journal_bytes, or run fairlead purge %[1]s --key %[2]s. If its failed jobs are waiting to become dead letters, run fairlead dead purge %[1]s --key %[2]s", true},
-	{api.StoreJobs, "failed jobs, which a ring cannot evict", "Run fairlead dead retry %[1]s --all --key %[2]s or fairlead dead purge %[1]s --key %[2]s, or raise storage.dead_letter_bytes", true},
 }
 
 // failedJobsAdvice replaces the advice about the store of jobs when workers would not help.
@@ -57,7 +56,6 @@ const failedJobsAdvice = "Most of them have failed, and are waiting for capacity
 const (
 	retryingStore = 4
 	journalStore  = 5
-	ringStore     = 6 // see [Queue.ringPressure]
 )
 
 // storageHolds tracks the tenants that are at their share of a store. It is not journalled, because agents repeat their
@@ -118,7 +116,7 @@ func (q *Queue) ReportStorage(now time.Time, reports []storage.Report) {
 			continue
 		}
 		for store := range sharedStores {
-			if sharedStores[store].name == r.Store && store != ringStore {
+			if sharedStores[store].name == r.Store {
 				q.setPressure(r.Key, store, r.Pressure)
 			}
 		}
@@ -174,7 +172,6 @@ func (q *Queue) measurePressures(key string, t *tenant) {
 		}
 	}
 	q.setPressure(key, journalStore, pressure)
-	q.setPressure(key, ringStore, q.ringPressure(t))
 }
 
 func countFailed(c *jobs.Counts) int { return c.Count(jobs.GivenUp) }
@@ -239,7 +236,7 @@ func (q *Queue) explainShare(key string, store int, pressure storage.Pressure) s
 		effect = "its new jobs evict its older ones"
 	}
 	advice := s.advice
-	if t := q.tenants[key]; s.name == api.StoreJobs && store != ringStore && t != nil && t.hasMostlyFailedJobs() {
+	if t := q.tenants[key]; s.name == api.StoreJobs && t != nil && t.hasMostlyFailedJobs() {
 		advice = failedJobsAdvice
 	}
 	quoted := "'" + strings.ReplaceAll(key, "'", `'\''`) + "'" // an operator may paste the command into a shell
