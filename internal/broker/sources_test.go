@@ -15,9 +15,6 @@ import (
 	"github.com/fairlead/fairlead/internal/testkit/bubble"
 )
 
-//go:fix inline
-func level(n int) *int { return new(n) }
-
 // withSources gives a queue sources.
 func withSources(sources ...config.Source) func(*config.Queue) {
 	return func(q *config.Queue) { q.Sources = sources }
