@@ -70,12 +70,8 @@ func TestFailedJobsThatWaitDoNotLockOtherTenantsOut(t *testing.T) {
 		harness.RunVirtually(t, letters, func(t *testing.T) {
 			a := startJobsQueue(t, "fair_share: {storage: true}, history: 1h, dead_letters: "+letters+
 				", storage: {dead_letter_bytes: 1MiB}, limits: {max_messages: 10, overflow: ring}").At(1)
-			var oldest uint64
 			for app := a.App("main"); a.Queue("jobs").FailedWaiting < 10; time.Sleep(time.Second) {
-				seq := a.Publish("jobs", strings.Repeat("x", 100_000), api.HeaderKey, "busy").Seq
-				if a.Queue("jobs").FailedWaiting == 0 {
-					oldest = seq
-				}
+				a.Publish("jobs", strings.Repeat("x", 100_000), api.HeaderKey, "busy")
 				a.SettleOne(app.Hold(1)[0], api.Settlement{Result: api.Reject})
 			}
 			harness.Equal(t, "the failing tenant's publish", tryPublishAtLevel(a, 0, "busy", "x"), "max_messages")
@@ -85,15 +81,49 @@ func TestFailedJobsThatWaitDoNotLockOtherTenantsOut(t *testing.T) {
 			a.Publish("jobs", "q6", api.HeaderKey, "quiet")
 			harness.Equal(t, "the waiting jobs, beyond the share", listWaiting(a), "q q q q q6")
 			harness.Equal(t, "the failed jobs that are left", a.Queue("jobs").FailedWaiting, 5)
-			var job api.Job
-			if err := a.AdminCall("GET", fmt.Sprint("/v1/queues/jobs/jobs/", oldest), "", &job); err != nil {
+			var evicted api.JobList
+			if err := a.AdminCall("GET", "/v1/queues/jobs/jobs?state=evicted&key=busy", "", &evicted); err != nil {
 				t.Fatal(err)
 			}
-			harness.Equal(t, "the oldest of them", job.State, api.JobEvicted)
+			harness.Equal(t, "its jobs that the history shows as evicted", len(evicted.Jobs), 5)
 			a.MustRun("dead", "purge", "jobs", "--yes")
 			harness.Equal(t, "the failed jobs after a purge", a.Queue("jobs").FailedWaiting, 0)
 		})
 	}
+}
+
+func TestARingKeepsFailedJobsThatLockNobodyOut(t *testing.T) {
+	for name, c := range map[string]struct{ failing, each, kept int }{"under half": {1, 5, 5}, "many tenants": {6, 2, 11}} {
+		harness.RunVirtually(t, name, func(t *testing.T) {
+			a := startJobsQueue(t, "fair_share: {storage: true}, storage: {dead_letter_bytes: 1MiB}, limits: {max_messages: 12, overflow: ring}").At(1)
+			app := a.App("main")
+			fail := func(key string, size int) {
+				a.Publish("jobs", strings.Repeat("x", size), api.HeaderKey, key)
+				a.SettleOne(app.Hold(1)[0], api.Settlement{Result: api.Reject})
+			}
+			fail("earlier", 900_000) // it leaves no room for the others' dead letters
+			for i := range c.failing * c.each {
+				fail(fmt.Sprint("failing", i%c.failing), 200_000)
+			}
+			time.Sleep(100 * time.Millisecond)
+			for i := range 12 - c.kept {
+				a.Publish("jobs", "x", api.HeaderKey, fmt.Sprint("healthy", i))
+			}
+			a.Publish("jobs", "x", api.HeaderKey, "healthy0")
+			harness.Equal(t, "the failed jobs", a.Queue("jobs").FailedWaiting, c.kept)
+		})
+	}
+}
+
+func TestARingWhoseEvictedJobsMayWaitKeepsItsShares(t *testing.T) {
+	harness.Virtually(t, func(t *testing.T) {
+		a := startJobsQueue(t, "fair_share: {storage: true}, dead_letters: {evicted: true, overflow: wait}, "+
+			"storage: {dead_letter_bytes: 1MiB}, limits: {max_messages: 10, overflow: ring}").At(1)
+		for range 20 {
+			tryPublishAtLevel(a, 0, "busy", strings.Repeat("x", 100_000))
+		}
+		harness.Equal(t, "another tenant's refusal", tryPublishAtLevel(a, 0, "quiet", "x"), "")
+	})
 }
 
 func TestABatchOfSeveralTenantsFillsASharedRingEvenly(t *testing.T) {

@@ -149,7 +149,6 @@ func (l *leader) handleDeadLetterResult(seq uint64, err error) {
 		err = nil // the erasure would delete the dead letter anyway
 	}
 	l.dead.lackedRoom = lacksRoom(err) || l.dead.lackedRoom && l.dead.aside > 0
-	l.q.SetFailedJobsWait(err != nil || l.dead.aside > 0)
 	if !errors.Is(err, ErrDeadLetterShare) && !errors.Is(err, ErrRingFull) { // those are no problems of the whole queue
 		if err != nil && l.failures[storingDeadLetters].why == "" {
 			l.m.log.Warn("a failed job cannot be moved to the dead letters yet", "seq", seq, "error", err)

@@ -70,6 +70,7 @@ func (l *leader) freeCapacity() {
 		if fromLargest && !l.isCaughtUpFor(r) { // the jobs that have filled the queue may still be unread
 			return
 		}
+		r.Failed = l.dead.failed
 		victims, verdict := l.q.Evictable(l.w.Now(), r.Newcomer)
 		switch verdict {
 		case queue.Freed: // the next iteration removes the finished message

@@ -111,7 +111,7 @@ func (l *leader) ringWarning() string {
 	if !isRing || !l.dead.lackedRoom || l.failedWaiting() == 0 {
 		return ""
 	}
-	return fmt.Sprintf("failed jobs stay in the queue, because there is no capacity for more dead letters. With overflow: ring, a job can be dropped only %s after its last failure "+
+	return fmt.Sprintf("failed jobs stay in the queue, because there is no capacity for more dead letters. With overflow: ring, a job can be dropped %s after its last failure "+
 		"(dead_letters.min_age). Run fairlead dead retry %[2]s --all or fairlead dead purge %[2]s, or raise storage.dead_letter_bytes",
 		strings.Replace(minAge.String(), "h0m0s", "h", 1), def.Name)
 }

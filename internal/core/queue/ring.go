@@ -11,8 +11,10 @@ import (
 
 // With fair_share.storage, a ring that has reached max_messages makes room at the expense of its largest tenant, the lowest
 // level first. A job evicts a higher level only from another tenant that is beyond its share, which is an equal part of
-// max_messages. Otherwise a flood of urgent jobs would lock all other tenants out. So would failed jobs that wait for a dead
-// letter. A tenant beyond its share therefore loses those to other tenants, once it has no waiting job left.
+// max_messages. Otherwise a flood of urgent jobs would lock all other tenants out.
+//
+// Failed jobs that wait for a dead letter could lock them out too. Those follow the rule of any shared store: a tenant keeps
+// as many as all tenants' failed jobs leave free. It loses the rest to other tenants, once it has no waiting job left.
 
 // ringPlan chooses whose jobs a full ring evicts for a series of new jobs. Each choice counts the earlier ones as made.
 type ringPlan struct {
@@ -21,7 +23,7 @@ type ringPlan struct {
 	population int // the tenants that have jobs
 	capacity   int
 	reclaims   bool // see [Newcomer]
-	withFailed bool // see [Queue.evictsFailed]
+	unfailed   int  // the capacity that failed jobs do not use
 }
 
 // ringTenant is a tenant as a plan sees it.
@@ -56,6 +58,9 @@ func (q *Queue) evictShared(n Newcomer) ([]*Message, Verdict) {
 	}
 	plan, planned := q.newRingPlan(lines), 0
 	plan.reclaims = n.Reclaims
+	if storage.HoldsWholeRing(&q.def) {
+		plan.includeFailed(n.Failed)
+	}
 	for planned < len(lines) && plan.add(AddressOf(&q.def, lines[planned])) {
 		planned++
 	}
@@ -64,7 +69,12 @@ func (q *Queue) evictShared(n Newcomer) ([]*Message, Verdict) {
 	}
 	var victims []*Message
 	for _, t := range plan.tenants {
-		if victims = append(victims, q.oldestFailed(t.key, t.dropped)...); t.evicted == 0 {
+		for _, seq := range n.Failed[t.key][:t.dropped] {
+			if q.state.Back[seq].Final != "" { // it may have ended since
+				victims = append(victims, q.returnedVictim(seq, n))
+			}
+		}
+		if t.evicted == 0 {
 			continue
 		}
 		e := eviction{Messages: t.evicted, SameLine: true, SameKey: true, key: t.key}
@@ -113,7 +123,6 @@ func (q *Queue) newRingPlan(lines []string) *ringPlan {
 	}
 	q.recount()
 	p := &ringPlan{byKey: map[string]*ringTenant{}, population: q.totals.bySize.Len() + len(q.pooled.byKey), capacity: int(q.def.Limits.MaxMessages)}
-	p.withFailed = q.evictsFailed()
 	for _, t := range q.totals.bySize.top(len(lines) + busiestKeys) { // some may have nothing to evict
 		p.include(t.key, t, q.def.Levels)
 	}
@@ -136,8 +145,15 @@ func (p *ringPlan) include(key string, t *tenant, levels int) {
 		for _, s := range t.shares {
 			seen.waiting[s.level] = s.waiting() + s.jobs.Count(jobs.BackingOff)
 		}
-		if p.withFailed {
-			seen.failed = t.sum(countFailed)
+	}
+}
+
+// includeFailed counts the failed jobs of [Newcomer.Failed].
+func (p *ringPlan) includeFailed(byKey map[string][]uint64) {
+	p.unfailed = p.capacity
+	for key, seqs := range byKey { // order does not matter
+		if p.unfailed -= len(seqs); p.byKey[key] != nil {
+			p.byKey[key].failed = len(seqs)
 		}
 	}
 }
@@ -163,7 +179,8 @@ func (p *ringPlan) add(job Address) bool {
 		return t.size
 	}
 	for _, t := range p.tenants {
-		mayEvict := !p.reclaims && t.lowest() >= job.Level || (t.lowest() >= 0 || t.failed > 0) && t != own && t.size > share
+		mayEvict := !p.reclaims && t.lowest() >= job.Level || t.lowest() >= 0 && t != own && t.size > share ||
+			t.lowest() < 0 && t != own && t.failed > max(p.unfailed, 0)
 		if !mayEvict || sizeOf(t) < max(sizeOf(own), 2) {
 			continue
 		}
@@ -187,32 +204,9 @@ func (p *ringPlan) add(job Address) bool {
 	} else {
 		victim.failed--
 		victim.dropped++
+		p.unfailed++
 	}
 	return true
-}
-
-// SetFailedJobsWait tells the queue whether failed jobs stay in it, because their dead letters cannot be stored.
-func (q *Queue) SetFailedJobsWait(wait bool) { q.storage.failedWait = wait }
-
-// evictsFailed reports whether the ring may evict failed jobs. If evicted jobs must wait for a dead letter too, that would
-// free nothing.
-func (q *Queue) evictsFailed() bool {
-	_, dropsLetters := q.def.DeadLetters.RingAge()
-	return q.storage.failedWait && storage.HoldsWholeRing(&q.def) && (dropsLetters || !q.def.DeadLetters.Evicted)
-}
-
-// oldestFailed returns up to n of a tenant's failed jobs, the lowest level and the oldest first.
-func (q *Queue) oldestFailed(key string, n int) (victims []*Message) {
-	for level := q.def.Levels - 1; level >= 0 && len(victims) < n; level-- {
-		if s := q.shares[shareKey{level, key}]; s != nil {
-			for seq := range s.jobs.Ascend(jobs.GivenUp, 0) {
-				if victims = append(victims, q.returnedVictim(seq, Newcomer{})); len(victims) == n {
-					break
-				}
-			}
-		}
-	}
-	return victims
 }
 
 // EvictFailed ends the job m without a dead letter if it has failed permanently, and reports whether that was so.

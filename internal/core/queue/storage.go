@@ -66,7 +66,6 @@ type storageHolds struct {
 	// journalBytes is the real size limit of the journal's stream; 0 if that is not known yet.
 	journalBytes  int64
 	lacksStepRoom bool // the latest call of OfferRoom has left jobs waiting
-	failedWait    bool // see [Queue.SetFailedJobsWait]
 }
 
 type storageHold struct {
