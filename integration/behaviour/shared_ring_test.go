@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/integration/internal/harness"
@@ -70,10 +69,16 @@ func TestFailedJobsThatWaitDoNotLockOtherTenantsOut(t *testing.T) {
 		harness.RunVirtually(t, letters, func(t *testing.T) {
 			a := startJobsQueue(t, "fair_share: {storage: true}, history: 1h, dead_letters: "+letters+
 				", storage: {dead_letter_bytes: 1MiB}, limits: {max_messages: 10, overflow: ring}").At(1)
-			for app := a.App("main"); a.Queue("jobs").FailedWaiting < 10; time.Sleep(time.Second) {
+			app := a.App("main")
+			for failed := 1; failed <= 30 && a.Queue("jobs").FailedWaiting < 10; failed++ {
 				a.Publish("jobs", strings.Repeat("x", 100_000), api.HeaderKey, "busy")
 				a.SettleOne(app.Hold(1)[0], api.Settlement{Result: api.Reject})
+				harness.Eventually(t, "the job is a dead letter, or waits to become one", harness.Timeout, func() bool {
+					q := a.Queue("jobs")
+					return int(q.Dead)+q.FailedWaiting == failed
+				})
 			}
+			harness.Equal(t, "the failed jobs that fill the ring", a.Queue("jobs").FailedWaiting, 10)
 			harness.Equal(t, "the failing tenant's publish", tryPublishAtLevel(a, 0, "busy", "x"), "max_messages")
 			a.Publish("jobs", "q1", api.HeaderKey, "quiet")
 			a.BatchText("jobs", []byte(strings.Repeat(`{"data":"q","key":"quiet"}`+"\n", 4)))
@@ -105,7 +110,7 @@ func TestARingKeepsFailedJobsThatLockNobodyOut(t *testing.T) {
 			for i := range c.failing * c.each {
 				fail(fmt.Sprint("failing", i%c.failing), 200_000)
 			}
-			time.Sleep(100 * time.Millisecond)
+			harness.Eventually(t, "the failed jobs wait", harness.Timeout, func() bool { return a.Queue("jobs").FailedWaiting == c.failing*c.each })
 			for i := range 12 - c.kept {
 				a.Publish("jobs", "x", api.HeaderKey, fmt.Sprint("healthy", i))
 			}
