@@ -64,63 +64,62 @@ func TestASharedRingEvictsFromItsLargestTenant(t *testing.T) {
 	}
 }
 
+// The busy tenant publishes so many jobs at a time, and all of them fail together.
 func TestFailedJobsThatWaitDoNotLockOtherTenantsOut(t *testing.T) {
 	for _, letters := range []string{"{overflow: ring}", "{overflow: wait}", "{overflow: ring, evicted: true}"} {
-		harness.RunVirtually(t, letters, func(t *testing.T) {
-			a := startJobsQueue(t, "fair_share: {storage: true}, history: 1h, dead_letters: "+letters+
-				", storage: {dead_letter_bytes: 1MiB}, limits: {max_messages: 10, overflow: ring}").At(1)
-			app := a.App("main")
-			for failed := 1; failed <= 30 && a.Queue("jobs").FailedWaiting < 10; failed++ {
-				a.Publish("jobs", strings.Repeat("x", 100_000), api.HeaderKey, "busy")
-				a.SettleOne(app.Hold(1)[0], api.Settlement{Result: api.Reject})
-				harness.Eventually(t, "the job is a dead letter, or waits to become one", harness.Timeout, func() bool {
-					q := a.Queue("jobs")
-					return int(q.Dead)+q.FailedWaiting == failed
-				})
-			}
-			harness.Equal(t, "the failed jobs that fill the ring", a.Queue("jobs").FailedWaiting, 10)
-			harness.Equal(t, "the failing tenant's publish", tryPublishAtLevel(a, 0, "busy", "x"), "max_messages")
-			a.Publish("jobs", "q1", api.HeaderKey, "quiet")
-			a.BatchText("jobs", []byte(strings.Repeat(`{"data":"q","key":"quiet"}`+"\n", 4)))
-			harness.Equal(t, "the waiting jobs", listWaiting(a), "q1 q q q q")
-			a.Publish("jobs", "q6", api.HeaderKey, "quiet")
-			harness.Equal(t, "the waiting jobs, beyond the share", listWaiting(a), "q q q q q6")
-			harness.Equal(t, "the failed jobs that are left", a.Queue("jobs").FailedWaiting, 5)
-			var evicted api.JobList
-			if err := a.AdminCall("GET", "/v1/queues/jobs/jobs?state=evicted&key=busy", "", &evicted); err != nil {
-				t.Fatal(err)
-			}
-			harness.Equal(t, "its jobs that the history shows as evicted", len(evicted.Jobs), 5)
-			a.MustRun("dead", "purge", "jobs", "--yes")
-			harness.Equal(t, "the failed jobs after a purge", a.Queue("jobs").FailedWaiting, 0)
-		})
+		for _, atOnce := range []int{1, 3, 10} {
+			harness.RunVirtually(t, fmt.Sprint(letters, ", ", atOnce, " at once"), func(t *testing.T) {
+				a := startJobsQueue(t, "fair_share: {storage: true}, dead_letters: "+letters+
+					", storage: {dead_letter_bytes: 1MiB}, limits: {max_messages: 10, overflow: ring}").At(1)
+				app, failed := a.App("main"), 0
+				for accepted := atOnce; accepted > 0; {
+					for accepted = 0; accepted < atOnce && tryPublishAtLevel(a, 0, "busy", strings.Repeat("x", 100_000)) == ""; {
+						accepted++
+					}
+					for _, d := range app.Hold(int(a.Queue("jobs").Waiting)) {
+						a.SettleOne(d, api.Settlement{Result: api.Reject})
+						failed++
+					}
+					harness.Eventually(t, "each failed job is a dead letter, or waits to become one", harness.Timeout, func() bool {
+						q := a.Queue("jobs")
+						return int(q.Dead)+q.FailedWaiting >= failed
+					})
+				}
+				harness.Equal(t, "the failed jobs in the ring", a.Queue("jobs").FailedWaiting, 5)
+				for range 10 {
+					a.Publish("jobs", "q", api.HeaderKey, "quiet")
+				}
+				harness.Equal(t, "another tenant's jobs, which are half of the rest", listWaiting(a), "q q q")
+				harness.Equal(t, "the failed jobs that are left", a.Queue("jobs").FailedWaiting, 5)
+			})
+		}
 	}
 }
 
-func TestARingKeepsFailedJobsThatLockNobodyOut(t *testing.T) {
-	for name, c := range map[string]struct{ failing, each, kept int }{"under half": {1, 5, 5}, "many tenants": {6, 2, 11}} {
-		harness.RunVirtually(t, name, func(t *testing.T) {
-			a := startJobsQueue(t, "fair_share: {storage: true}, storage: {dead_letter_bytes: 1MiB}, limits: {max_messages: 12, overflow: ring}").At(1)
-			app := a.App("main")
-			fail := func(key string, size int) {
-				a.Publish("jobs", strings.Repeat("x", size), api.HeaderKey, key)
-				a.SettleOne(app.Hold(1)[0], api.Settlement{Result: api.Reject})
+func TestARingIsWholeWhileItsDeadLettersHaveRoom(t *testing.T) {
+	harness.Virtually(t, func(t *testing.T) {
+		a := startJobsQueue(t, "fair_share: {storage: true}, storage: {dead_letter_bytes: 1MiB}, limits: {max_messages: 10, overflow: ring}").At(1)
+		failOne := func() {
+			a.Publish("jobs", strings.Repeat("x", 200_000))
+			a.SettleOne(a.App("main").Hold(1)[0], api.Settlement{Result: api.Reject})
+		}
+		capacity := func() uint64 {
+			for range 12 {
+				a.Publish("jobs", "x")
 			}
-			fail("earlier", 900_000) // it leaves no room for the others' dead letters
-			for i := range c.failing * c.each {
-				fail(fmt.Sprint("failing", i%c.failing), 200_000)
-			}
-			harness.Eventually(t, "the failed jobs wait", harness.Timeout, func() bool { return a.Queue("jobs").FailedWaiting == c.failing*c.each })
-			for i := range 12 - c.kept {
-				a.Publish("jobs", "x", api.HeaderKey, fmt.Sprint("healthy", i))
-			}
-			a.Publish("jobs", "x", api.HeaderKey, "healthy0")
-			harness.Equal(t, "the failed jobs", a.Queue("jobs").FailedWaiting, c.kept)
-		})
-	}
+			defer a.MustRun("purge", "jobs", "--yes")
+			return a.Queue("jobs").Waiting
+		}
+		failOne()
+		harness.Equal(t, "the jobs beside a fifth of the dead letters", capacity(), 10)
+		failOne()
+		harness.Equal(t, "the jobs beside two fifths", capacity(), 5)
+		a.MustRun("dead", "purge", "jobs", "--yes")
+		harness.Equal(t, "the jobs after a purge", capacity(), 10)
+	})
 }
 
-func TestARingWhoseEvictedJobsMayWaitKeepsItsShares(t *testing.T) {
+func TestEvictedJobsThatWaitDoNotLockOtherTenantsOut(t *testing.T) {
 	harness.Virtually(t, func(t *testing.T) {
 		a := startJobsQueue(t, "fair_share: {storage: true}, dead_letters: {evicted: true, overflow: wait}, "+
 			"storage: {dead_letter_bytes: 1MiB}, limits: {max_messages: 10, overflow: ring}").At(1)

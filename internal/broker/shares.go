@@ -53,11 +53,14 @@ func (c *Client) Shares(queue string) *Shares {
 		if store == api.StoreDelayed {
 			metered.UsableBytes = func(limit int64) int64 { return delays.UsableBytes(limit, c.wire.MaxPayload()) }
 		}
+		if store == api.StoreJobs {
+			metered.DeadLetters = s.meters[api.StoreDead]
+		}
 		s.meters[store] = shares.New(metered)
 	}
+	add(api.StoreDead, c.names.DeadStream(queue), c.names.DeadPrefix(queue)+"*.", ".*")
 	add(api.StoreJobs, c.names.Stream(queue), c.names.SubjectPrefix(queue)+"*.", "")
 	add(api.StoreDelayed, c.names.DelayStream(queue), c.names.DelayPrefix(queue)+"*.*.", ".*")
-	add(api.StoreDead, c.names.DeadStream(queue), c.names.DeadPrefix(queue)+"*.", ".*")
 	add(api.StoreSteps, c.names.StepStream(queue), c.names.StepPrefix(queue)+"*.", ".*.*")
 	kept, _ := c.shares.LoadOrStore(queue, s)
 	return kept.(*Shares)
@@ -86,7 +89,7 @@ func (s *Shares) Holdings(ctx context.Context, q *config.Queue, key string) (all
 			continue
 		}
 		if h, err := s.meters[store].Holding(ctx, store, token); err == nil {
-			if store == api.StoreJobs && storage.HoldsWholeRing(q) {
+			if store == api.StoreJobs && storage.HoldsWholeRing(q) && s.meters[store].RingBytes(ctx) > 0 {
 				h.AtShare = storage.Store{Used: h.Used, Limit: h.Limit}.WithoutCount().PressureOf(h.Held) >= storage.AtShare
 			}
 			all = append(all, h)

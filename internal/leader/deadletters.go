@@ -62,14 +62,6 @@ func (d *deadLetters) setAside(key string, seq uint64) {
 	d.aside++
 }
 
-// forget drops a job that has ended in another way, if it is set aside.
-func (d *deadLetters) forget(key string, seq uint64) {
-	if i := slices.Index(d.failed[key], seq); i >= 0 {
-		d.failed[key] = slices.Delete(d.failed[key], i, i+1)
-		d.aside--
-	}
-}
-
 // retryOf queues up to n of a tenant's failed writes again.
 func (d *deadLetters) retryOf(key string, n int) {
 	if seqs := d.failed[key]; len(seqs) > 0 {
@@ -140,10 +132,6 @@ func (l *leader) handleDeadLetterResult(seq uint64, err error) {
 		return
 	}
 	l.dead.storing--
-	if l.q.State().Back[seq].Final == "" { // a ring has evicted the job meanwhile
-		l.moveDeadLetters()
-		return
-	}
 	key := queue.AddressOf(l.q.Definition(), l.q.State().Back[seq].Line).Key
 	if lacksRoom(err) && slices.ContainsFunc(l.dead.waiters, func(g *finishWaiter) bool { return g.erases != nil && *g.erases == key }) {
 		err = nil // the erasure would delete the dead letter anyway

@@ -70,7 +70,6 @@ func (l *leader) freeCapacity() {
 		if fromLargest && !l.isCaughtUpFor(r) { // the jobs that have filled the queue may still be unread
 			return
 		}
-		r.Failed = l.dead.failed
 		victims, verdict := l.q.Evictable(l.w.Now(), r.Newcomer)
 		switch verdict {
 		case queue.Freed: // the next iteration removes the finished message
@@ -126,13 +125,9 @@ func (l *leader) evict(victims []*queue.Message, reply func(*Answer)) {
 	dead := l.q.Definition().DeadLetters
 	seqs := make([]uint64, len(victims))
 	for i, m := range victims {
-		switch seqs[i] = m.Seq; {
-		case l.q.EvictFailed(m):
-			l.dead.forget(queue.AddressOf(l.q.Definition(), m.Line).Key, m.Seq)
-			l.notifyFinishWaiters(0, nil)
-		case dead.Enabled && dead.Evicted:
+		if seqs[i] = m.Seq; dead.Enabled && dead.Evicted {
 			l.q.DeadLetter(m, journal.Evicted)
-		default:
+		} else {
 			l.q.Remove(m, journal.Evicted)
 		}
 	}

@@ -25,8 +25,6 @@ type Newcomer struct {
 	// Reclaims is for a message that may evict only where [storage.HoldsWholeRing], and only from another tenant that is
 	// beyond its share.
 	Reclaims bool `json:"reclaims,omitempty"`
-	// Failed has the failed jobs whose dead letters could not be stored, by tenant. The leader sets it.
-	Failed map[string][]uint64 `json:"-"`
 }
 
 // Verdict is the result of searching for jobs to evict from a full queue.

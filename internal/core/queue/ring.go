@@ -5,16 +5,11 @@ import (
 	"slices"
 
 	"github.com/fairlead/fairlead/internal/core/jobs"
-	"github.com/fairlead/fairlead/internal/core/journal"
-	"github.com/fairlead/fairlead/internal/core/storage"
 )
 
 // With fair_share.storage, a ring that has reached max_messages makes room at the expense of its largest tenant, the lowest
 // level first. A job evicts a higher level only from another tenant that is beyond its share, which is an equal part of
 // max_messages. Otherwise a flood of urgent jobs would lock all other tenants out.
-//
-// Failed jobs that wait for a dead letter could lock them out too. Those follow the rule of any shared store: a tenant keeps
-// as many as all tenants' failed jobs leave free. It loses the rest to other tenants, once it has no waiting job left.
 
 // ringPlan chooses whose jobs a full ring evicts for a series of new jobs. Each choice counts the earlier ones as made.
 type ringPlan struct {
@@ -23,7 +18,6 @@ type ringPlan struct {
 	population int // the tenants that have jobs
 	capacity   int
 	reclaims   bool // see [Newcomer]
-	unfailed   int  // the capacity that failed jobs do not use
 }
 
 // ringTenant is a tenant as a plan sees it.
@@ -31,9 +25,7 @@ type ringTenant struct {
 	key     string
 	size    int   // its jobs, in any state
 	waiting []int // by level: those that could be evicted
-	evicted int   // how many of those the plan evicts
-	failed  int   // its failed jobs that could be evicted
-	dropped int   // how many of those the plan evicts
+	evicted int   // how many the plan evicts
 }
 
 // lowest returns the lowest level that has a job to evict, or -1.
@@ -58,9 +50,6 @@ func (q *Queue) evictShared(n Newcomer) ([]*Message, Verdict) {
 	}
 	plan, planned := q.newRingPlan(lines), 0
 	plan.reclaims = n.Reclaims
-	if storage.HoldsWholeRing(&q.def) {
-		plan.includeFailed(n.Failed)
-	}
 	for planned < len(lines) && plan.add(AddressOf(&q.def, lines[planned])) {
 		planned++
 	}
@@ -69,11 +58,6 @@ func (q *Queue) evictShared(n Newcomer) ([]*Message, Verdict) {
 	}
 	var victims []*Message
 	for _, t := range plan.tenants {
-		for _, seq := range n.Failed[t.key][:t.dropped] {
-			if q.state.Back[seq].Final != "" { // it may have ended since
-				victims = append(victims, q.returnedVictim(seq, n))
-			}
-		}
 		if t.evicted == 0 {
 			continue
 		}
@@ -148,16 +132,6 @@ func (p *ringPlan) include(key string, t *tenant, levels int) {
 	}
 }
 
-// includeFailed counts the failed jobs of [Newcomer.Failed].
-func (p *ringPlan) includeFailed(byKey map[string][]uint64) {
-	p.unfailed = p.capacity
-	for key, seqs := range byKey { // order does not matter
-		if p.unfailed -= len(seqs); p.byKey[key] != nil {
-			p.byKey[key].failed = len(seqs)
-		}
-	}
-}
-
 // share returns how many jobs each tenant may keep against the others, once own has a job.
 func (p *ringPlan) share(own *ringTenant) int {
 	population := p.population
@@ -179,8 +153,7 @@ func (p *ringPlan) add(job Address) bool {
 		return t.size
 	}
 	for _, t := range p.tenants {
-		mayEvict := !p.reclaims && t.lowest() >= job.Level || t.lowest() >= 0 && t != own && t.size > share ||
-			t.lowest() < 0 && t != own && t.failed > max(p.unfailed, 0)
+		mayEvict := !p.reclaims && t.lowest() >= job.Level || t.lowest() >= 0 && t != own && t.size > share
 		if !mayEvict || sizeOf(t) < max(sizeOf(own), 2) {
 			continue
 		}
@@ -197,24 +170,8 @@ func (p *ringPlan) add(job Address) bool {
 		p.population++
 	}
 	own.size++
+	victim.waiting[victim.lowest()]--
 	victim.size--
-	if level := victim.lowest(); level >= 0 {
-		victim.waiting[level]--
-		victim.evicted++
-	} else {
-		victim.failed--
-		victim.dropped++
-		p.unfailed++
-	}
+	victim.evicted++
 	return true
-}
-
-// EvictFailed ends the job m without a dead letter if it has failed permanently, and reports whether that was so.
-func (q *Queue) EvictFailed(m *Message) bool {
-	hasFailed := q.state.Back[m.Seq].Final != ""
-	if hasFailed {
-		q.finishWith(m, m.Seq, journal.Evicted)
-		q.freeID(m, journal.Evicted)
-	}
-	return hasFailed
 }

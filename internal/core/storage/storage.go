@@ -42,12 +42,22 @@ func PublishLimit(shared, continuesWork bool) Pressure {
 }
 
 // HoldsWholeRing reports whether one tenant may use all of the queue's max_messages, because the leader takes the room back by
-// evicting. It evicts nothing for the jobs that NATS copies into a queue, so such a queue keeps its shares. So does one
-// whose evicted jobs may have to stay until the dead letters have room.
+// evicting. It evicts nothing for the jobs that NATS copies into a queue, so such a queue keeps its shares. See also
+// [Store.RingBytes].
 func HoldsWholeRing(q *config.Queue) bool {
-	dead := &q.DeadLetters
-	evictedMayStay := dead.Enabled && dead.Evicted && dead.Overflow != config.OverflowRing && q.Storage.DeadLetterBytes > 0
-	return !evictedMayStay && q.FairShare.Storage && q.Limits.Overflow == config.OverflowRing && q.Limits.MaxMessages > 0 && len(q.Subscribe)+len(q.Sources) == 0
+	return q.FairShare.Storage && q.Limits.Overflow == config.OverflowRing && q.Limits.MaxMessages > 0 && len(q.Subscribe)+len(q.Sources) == 0
+}
+
+// RingBytes returns how many bytes of failed jobs the dead letters s can certainly take from a ring that one tenant has filled.
+// If it returns 0, tenants must share the ring like any other queue.
+//
+// A ring cannot evict a failed job that waits to become a dead letter, so such jobs could lock other tenants out. None waits
+// before the dead letters are half full. Sharing begins at a quarter, so that the next quarter can leave the ring.
+func (s Store) RingBytes() int64 {
+	if quarter := (Store{Limit: s.Limit}).Free().Bytes / 4; s.Used.Bytes < quarter {
+		return quarter
+	}
+	return 0
 }
 
 // A handler's first publishes are follow-ups, which continue its work. So does a modest fan-out; see

@@ -115,25 +115,45 @@ func (m *Meter) pressureOf(held api.Amount, in storage.Store) storage.Pressure {
 	return in.PressureOf(held)
 }
 
+// RingBytes asks NATS about the dead letters, and returns their [storage.Store.RingBytes]. A stream of dead letters that does
+// not answer must not hold up publishes, so it counts as empty.
+func (m *Meter) RingBytes(ctx context.Context) int64 {
+	ctx, cancel := context.WithTimeout(ctx, lookLife/2)
+	defer cancel()
+	v, _ := m.stream.DeadLetters.look(ctx, "")
+	return v.RingBytes()
+}
+
+// ringBytesIfWhole is like [Meter.RingBytes], but returns 0 without a request unless [Meter.HasWholeCount].
+func (m *Meter) ringBytesIfWhole(ctx context.Context) int64 {
+	if !m.wholeCount.Load() {
+		return 0
+	}
+	return m.RingBytes(ctx)
+}
+
 // applyLocked takes the size of credits from a view, to whose use it first adds the copies that have yet to arrive.
-func (m *Meter) applyLocked(v *view, agents int) {
-	if m.wholeCount.Load() {
-		v.Store = v.WithoutCount()
+func (m *Meter) applyLocked(v *view, ringBytes int64, agents int) {
+	maxFree := int64(math.MaxInt64)
+	if ringBytes > 0 && m.wholeCount.Load() {
+		v.Store, maxFree = v.WithoutCount(), ringBytes // every job within a credit may fail
 	}
 	awaited := m.copies.update(v.last)
 	add(&v.Used, awaited.Count, awaited.Bytes)
 	m.store = v.Store
-	m.grant, m.crowded = divide(v.Free(), creditDivisor*int64(max(agents, 1))), v.IsCrowded()
+	free := v.Free()
+	free.Bytes = min(free.Bytes, maxFree)
+	m.grant, m.crowded = divide(free, creditDivisor*int64(max(agents, 1))), v.IsCrowded()
 }
 
 // renew replaces the credit that all tenants share.
 func (m *Meter) renew() {
 	v, err := m.look(context.Background(), "")
-	agents := m.stream.Agents()
+	ringBytes, agents := m.ringBytesIfWhole(context.Background()), m.stream.Agents()
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if err == nil { // otherwise the old size is granted again
-		m.applyLocked(&v, agents)
+		m.applyLocked(&v, ringBytes, agents)
 	}
 	m.common, m.lookedAt = minus(m.grant, m.inFlight), time.Now()
 	close(m.renewal)
@@ -155,6 +175,7 @@ func (m *Meter) count(token string, t *tenant) {
 	m.looks <- struct{}{}
 	began := time.Now()
 	v, err := m.lookUnlessUnchanged(ctx, token, t)
+	ringBytes := m.ringBytesIfWhole(ctx)
 	<-m.looks
 	agents := m.stream.Agents()
 	m.mu.Lock()
@@ -164,7 +185,7 @@ func (m *Meter) count(token string, t *tenant) {
 	if err != nil {
 		return
 	}
-	m.applyLocked(&v, agents)
+	m.applyLocked(&v, ringBytes, agents)
 	t.awaitedCopies = min(t.awaitedCopies, m.copies.awaited.Count)
 	count, before := v.count+t.awaitedCopies, t.pressure
 	held := api.Amount{Count: count, Bytes: t.sizes.Estimate(count, v.Store)}

@@ -38,6 +38,8 @@ type Stream struct {
 	SparesSmall bool
 	// UsableBytes returns how much of the stream's size limit writes can fill. It is nil if they can fill all of it.
 	UsableBytes func(limit int64) int64
+	// DeadLetters is the meter of the stream that the jobs of this one enter when they fail. [Meter.SetWholeCount] needs it.
+	DeadLetters *Meter
 	// Agents returns how many agents may write to the stream.
 	Agents func() int
 	// Changed is called when a tenant's pressure has changed. It must not block.
@@ -231,7 +233,8 @@ func (m *Meter) Expire(token string) {
 // HasWholeCount reports whether one tenant may use the stream's whole limit on messages.
 func (m *Meter) HasWholeCount() bool { return m.wholeCount.Load() }
 
-// SetWholeCount says whether one tenant may use the stream's whole limit on messages. A change ends all credits.
+// SetWholeCount says whether one tenant may use the stream's whole limit on messages, as long as the dead letters allow that.
+// A change ends all credits.
 func (m *Meter) SetWholeCount(whole bool) {
 	if m.wholeCount.Swap(whole) == whole {
 		return
