@@ -58,9 +58,9 @@ torture: ## random faults on a cluster, and every job accounted for: SEED=n FAUL
 
 SEEDS ?= 200
 # A release runs only as a binary.
-TEST ?= $(if $(RELEASE),TestChecker,TestCheckerInVirtualTime)
-check: ## random operations, judged by the promises: SEED=first SEEDS=n RELEASE=commit TEST=TestChecker|TestCheckerOverADay
-	ALL_TESTS=1 LONG_TESTS=1 FAIRLEAD_SEED=$(SEED) FAIRLEAD_SEEDS=$(SEEDS) FAIRLEAD_RELEASE=$(RELEASE) $(GO_TEST) -tags long -count=1 -timeout 60m -v -parallel 8 -run '^$(TEST)$$' ./integration/recovery
+TEST ?= $(if $(RELEASE)$(BESIDE),TestChecker,TestCheckerInVirtualTime)
+check: ## random operations, judged by the promises: SEED=first SEEDS=n RELEASE=commit BESIDE=commit TEST=TestChecker|TestCheckerOverADay
+	ALL_TESTS=1 LONG_TESTS=1 FAIRLEAD_SEED=$(SEED) FAIRLEAD_SEEDS=$(SEEDS) FAIRLEAD_RELEASE=$(RELEASE) FAIRLEAD_BESIDE=$(BESIDE) $(GO_TEST) -tags long -count=1 -timeout 60m -v -parallel 8 -run '^$(TEST)$$' ./integration/recovery
 
 lint: ## golangci-lint, installed the first time
 	./.ci/lint-go

@@ -25,30 +25,33 @@ import (
 )
 
 // TestChecker runs the checker on the binary, and is part of make check. FAIRLEAD_SEED is its first seed, FAIRLEAD_SEEDS their number,
-// and FAIRLEAD_RELEASE a commit to test instead. With -artifacts, go test keeps the whole trace of every queue.
+// FAIRLEAD_RELEASE a commit to test instead, and FAIRLEAD_BESIDE a commit that only one of the two agents runs. With -artifacts, go test keeps the whole trace of every queue.
 func TestChecker(t *testing.T) {
 	harness.Slow(t)
 	harness.Parallel(t)
-	binary, draw := harness.Fairlead, checker.Draw
+	binaries, draw := agentBinaries{harness.Fairlead, harness.Fairlead}, checker.Draw
 	if release := os.Getenv("FAIRLEAD_RELEASE"); release != "" {
-		binary, draw = harness.ReleasedAgent(t, release), checker.DrawForRelease
+		binaries, draw = agentBinaries{harness.ReleasedAgent(t, release), harness.ReleasedAgent(t, release)}, checker.DrawForRelease
+	}
+	if release := os.Getenv("FAIRLEAD_BESIDE"); release != "" {
+		binaries[0], draw = harness.ReleasedAgent(t, release), checker.DrawForRelease // the first agent leads at first
 	}
 	forSeeds(t, 2, func(t *testing.T, seed int) {
 		harness.Parallel(t)
-		checkPlan(t, draw(seed), binary)
+		checkPlan(t, draw(seed), binaries)
 	})
 }
 
 func TestCheckerInVirtualTime(t *testing.T) {
 	forSeeds(t, longtest.Size(1, 8), func(t *testing.T, seed int) {
-		harness.Virtually(t, func(t *testing.T) { checkPlan(t, checker.Draw(seed), "") })
+		harness.Virtually(t, func(t *testing.T) { checkPlan(t, checker.Draw(seed), agentBinaries{}) })
 	})
 }
 
 func TestCheckerOverADay(t *testing.T) {
 	harness.Slow(t)
 	forSeeds(t, 2, func(t *testing.T, seed int) {
-		harness.Virtually(t, func(t *testing.T) { checkPlan(t, checker.DrawDay(seed), "") })
+		harness.Virtually(t, func(t *testing.T) { checkPlan(t, checker.DrawDay(seed), agentBinaries{}) })
 	})
 }
 
@@ -66,7 +69,7 @@ func forSeeds(t *testing.T, n int, run func(t *testing.T, seed int)) {
 		t.Run(fmt.Sprint("seed", next), func(t *testing.T) {
 			t.Cleanup(func() {
 				if t.Failed() {
-					t.Logf("repeat it with: make check TEST=%s SEED=%d SEEDS=1 RELEASE=%s", test, next, os.Getenv("FAIRLEAD_RELEASE"))
+					t.Logf("repeat it with: make check TEST=%s SEED=%d SEEDS=1 RELEASE=%s BESIDE=%s", test, next, os.Getenv("FAIRLEAD_RELEASE"), os.Getenv("FAIRLEAD_BESIDE"))
 				}
 			})
 			run(t, next)
@@ -74,11 +77,14 @@ func forSeeds(t *testing.T, n int, run func(t *testing.T, seed int)) {
 	}
 }
 
-func checkPlan(t *testing.T, plan checker.Plan, binary string) {
-	fleet := startCheckedFleet(t, plan, binary)
-	var jobs, deliveries int
+// agentBinaries has the program of each agent. In virtual time there are none.
+type agentBinaries [checker.Agents]string
+
+func checkPlan(t *testing.T, plan checker.Plan, binaries agentBinaries) {
+	fleet := startCheckedFleet(t, plan, binaries)
+	var jobs, deliveries, invitations int
 	for _, report := range plan.Run(t.Context(), fleet) {
-		jobs, deliveries = jobs+report.Jobs, deliveries+report.Deliveries
+		jobs, deliveries, invitations = jobs+report.Jobs, deliveries+report.Deliveries, invitations+report.Invitations
 		if err := os.WriteFile(filepath.Join(t.ArtifactDir(), report.Queue+".trace"), []byte(report.Trace+"\n"), 0o600); err != nil {
 			t.Error(err)
 		}
@@ -92,7 +98,7 @@ func checkPlan(t *testing.T, plan checker.Plan, binary string) {
 	if deliveries == 0 {
 		t.Errorf("none of %d jobs was delivered, so hardly anything was checked", jobs)
 	}
-	t.Logf("%d jobs, %d deliveries", jobs, deliveries)
+	t.Logf("%d jobs, %d deliveries, %d invitations to prefetch", jobs, deliveries, invitations)
 }
 
 // A checkedFleet is the agents and the server that the checker disturbs.
@@ -105,7 +111,7 @@ type checkedFleet struct {
 	agents [checker.Agents]*harness.Agent
 }
 
-func startCheckedFleet(t *testing.T, plan checker.Plan, binary string) *checkedFleet {
+func startCheckedFleet(t *testing.T, plan checker.Plan, binaries agentBinaries) *checkedFleet {
 	size := ""
 	if plan.FillsNATS() {
 		size = "jetstream {max_file_store: 40MB}"
@@ -123,7 +129,7 @@ func startCheckedFleet(t *testing.T, plan checker.Plan, binary string) *checkedF
 			network.Change(harness.LinkState{Delay: plan.Distance})
 			url = network.URL
 		}
-		f.files[i] = harness.Settings{NATS: url, Dir: harness.TempDir(t), Binary: binary, Flags: []string{"--sigint-restarts"},
+		f.files[i] = harness.Settings{NATS: url, Dir: harness.TempDir(t), Binary: binaries[i], Flags: []string{"--sigint-restarts"},
 			YAML: fmt.Sprintf("agent: {id: %s, drain_timeout: 100ms}\n%s", checker.AgentID(i), plan.Settings())}
 		f.agents[i] = harness.StartAgent(t, f.files[i])
 	}

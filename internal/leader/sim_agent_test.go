@@ -44,6 +44,8 @@ type simAgent struct {
 	heard    time.Duration       // when it last asked something that shows that it is heard
 	gap      time.Duration       // when it was last heard again after a long time
 	free     time.Duration       // since when it has had credit, and got nothing
+
+	busyUntil []time.Duration // for each handler of an app that prefetches
 }
 
 // simHeld is a message that an app works on.
@@ -57,7 +59,9 @@ type simHeld struct {
 	fence      uint64
 	since      time.Duration // when it was given to the app, or adopted
 	asked      time.Duration // when its take was sent
+	starts     time.Duration // its wait for a handler ends
 	ends       time.Duration // the handler does
+	attempt    int
 	result     queue.Result
 	delay      time.Duration
 	stop       queue.Stop // of a lost one
@@ -177,7 +181,7 @@ func (a *simAgent) crash(again time.Duration) {
 	for _, h := range s.check.holds { // in the order in which they were given
 		switch {
 		case h.at != a || h.over:
-		case lives:
+		case lives && s.now >= h.starts && h.result != queue.Unused: // the app forgets the jobs that it has not started
 			h.at = nil
 			s.at(s.now+s.between(ms, 500*ms), func() { s.orphan(h) })
 		default:
@@ -275,12 +279,19 @@ func (a *simAgent) deliver(m queue.Taken, take uint64, sent time.Duration, fence
 	case s.p(0.2) && !s.w.backlog:
 		d = s.between(30*ms, 300*ms)
 	}
-	h.ends = s.now + d
+	wait, starts := a.awaitHandler(d)
+	h.starts, h.ends, h.attempt = s.now+wait, s.now+wait+d, m.Attempt
 	a.held[m.Seq], a.free = h, s.now
 	a.noted = append(a.noted, queue.Holding{Seq: m.Seq, Take: take})
 	s.check.deliver(h, &m, sent)
+	if !starts {
+		h.result, h.ends = queue.Unused, h.starts
+		h.of.given--
+		s.at(h.ends, func() { a.run(h.settle) })
+		return
+	}
 	if h.of.poison {
-		a.after(s.between(1*ms, 30*ms), func() {
+		a.after(wait+s.between(1*ms, 30*ms), func() {
 			h.over = true
 			a.crash(s.between(50*ms, 500*ms))
 		})

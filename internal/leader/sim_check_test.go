@@ -64,6 +64,8 @@ type jobRecord struct {
 	startedAt   time.Duration // its latest hand-out
 	givenBefore int           // given, at that time
 
+	unstartedAttempt int // of its latest delivery, if that went back unstarted
+
 	headers
 	original *simOriginal // nil unless it was delayed
 }
@@ -167,6 +169,7 @@ func (c *check) deliver(h *simHeld, m *queue.Taken, sent time.Duration) {
 	s.log("   -> %s message %d (seq %d %s) take %d attempt %d", h.a.boot, f.id, m.Seq, m.Line, h.token.Take, m.Attempt)
 	f.given++
 	c.checkSnooze(h)
+	c.checkUnstarted(h)
 	c.checkStart(f, sent)
 	switch since, paused := s.paused[m.Key]; {
 	case f.ok:
@@ -228,6 +231,7 @@ func (c *check) answered(h *simHeld, status queue.Status) {
 	f := h.of
 	c.s.log("   <- %s %s of message %d take %d: %s", h.at.boot, h.result, f.id, h.token.Take, status)
 	c.noteSnooze(h, status)
+	c.noteUnstarted(h, status)
 	switch {
 	case h.excused || h.result != queue.Ack:
 	case h.twice && status == queue.AlreadySettled && f.finished: // the first time may have counted

@@ -75,6 +75,7 @@ type faultProfile struct {
 	leaf            bool    // connections outlive the server
 	clock           bool    // the server's clock steps when its power fails
 	credit          int     // messages of an app at a time
+	handlers        int     // how many of those can run, if the app prefetches; otherwise 0
 
 	distance time.Duration // added to every packet's way; members park their takes
 	script   func(*sim)    // schedules further faults
@@ -235,6 +236,11 @@ var weathers = []struct {
 		}
 	}},
 	{"full before anybody leads", func(w *faultProfile) { w.room, w.backlog, w.loss, w.late, w.only = 12, true, 0, 0, "none" }},
+	{"prefetch", prefetching},
+	{"prefetch, calm", func(w *faultProfile) { calm(w); prefetching(w); w.slow, w.calm = 0.05, false }},
+	{"prefetch, crashes", func(w *faultProfile) { prefetching(w); w.only, w.orphans, w.records = "crash", 0.7, true }},
+	{"prefetch, combined", func(w *faultProfile) { combined(w); prefetching(w) }},
+	{"prefetch, slow start", func(w *faultProfile) { slowStart(w); prefetching(w); w.slow = 0.1 }},
 }
 
 type event struct {

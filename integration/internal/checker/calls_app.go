@@ -97,13 +97,7 @@ func (s *session) pull(agent, maxJobs int, wait, lease time.Duration) int {
 func (s *session) ackAndPull(d *delivery, maxJobs int) {
 	ack := intent{result: api.Ack}
 	p := s.sendPull(request{agent: d.pull.agent, body: encode([]api.Settlement{{Token: d.Token, Result: api.Ack}})}, maxJobs, longDuration, "")
-	st := &settlement{call: new(*p.call), intent: ack, began: p.from, receivedBy: p.to}
-	if p.outcome == confirmed {
-		st.answer = cmp.Or(p.failed[d.Token], api.StatusOK)
-	}
-	if st.answer == "" || st.answer == api.StatusUnavailable {
-		st.outcome = unknown
-	}
+	st := p.settlementOf(d, ack)
 	s.record(p.call, func(h *history) {
 		h.pulls, d.settlements = append(h.pulls, p), append(d.settlements, st)
 		s.held = append(s.held, p.deliveries...)
@@ -113,10 +107,22 @@ func (s *session) ackAndPull(d *delivery, maxJobs int) {
 	}
 }
 
+// settlementOf returns the record of a settlement that was sent with the pull.
+func (p *pull) settlementOf(d *delivery, in intent) *settlement {
+	st := &settlement{call: new(*p.call), intent: in, began: p.from, receivedBy: p.to}
+	if p.outcome == confirmed {
+		st.answer = cmp.Or(p.failed[d.Token], api.StatusOK)
+	}
+	if st.answer == "" || st.answer == api.StatusUnavailable {
+		st.outcome = unknown
+	}
+	return st
+}
+
 // sendPull sends a pull request and returns the result without adding it to the history. It appends extraQuery to the
 // query string.
 func (s *session) sendPull(req request, maxJobs int, lease time.Duration, extraQuery string) *pull {
-	req.method, req.path = http.MethodPost, fmt.Sprintf("/v1/capsules/%s/pull?max=%d&wait=%s&lease=%s%s", s.queue.name, maxJobs, req.wait, lease, extraQuery)
+	req.method, req.path = http.MethodPost, fmt.Sprintf("/v1/capsules/%s/pull?max=%d&wait=%s&lease=%s%s", cmp.Or(req.capsule, s.queue.name), maxJobs, req.wait, lease, extraQuery)
 	c, body := s.send(req)
 	p := &pull{call: c, lease: lease, failed: map[string]api.Status{}}
 	type line struct {
@@ -168,31 +174,38 @@ func (s *session) settle(agent int, d *delivery, in intent) {
 // settleSince makes the tries of a settlement whose first try began at the given time.
 func (s *session) settleSince(began moment, agent int, d *delivery, in intent) {
 	s.retryUntil("a settlement gets an answer", func() bool {
-		st := &settlement{intent: in, began: began}
-		entry := api.Settlement{Token: d.Token, Result: in.result, Scope: in.scope, Pause: in.pause}
-		if in.delayed {
-			entry.Delay = in.delay.String()
-		}
-		if in.output {
-			s.locked(func() {
-				s.outputs++
-				st.sentOutput = fmt.Sprint(s.outputs)
-			})
-			entry.Output = api.JSON(st.sentOutput)
-		}
-		var body []byte
-		st.call, body, st.receivedBy = s.sendWithReceipt(request{agent: agent, method: http.MethodPost, path: "/v1/settle", body: encode([]api.Settlement{entry})})
-		if answer, _ := decode[api.SettleResponse](st.call, body); len(answer.Results) == 1 {
-			st.answer = answer.Results[0].Status
-			st.summarise([]string{string(st.answer)})
-		}
-		if st.answer == api.StatusUnavailable {
-			st.outcome = unknown
-		}
-		s.record(st.call, func(*history) { d.settlements = append(d.settlements, st) })
+		st := s.trySettling(request{agent: agent}, began, d, in)
 		agent = 1 - agent
 		return st.outcome == confirmed
 	})
+}
+
+// trySettling makes one try of a settlement at the agent that req names. It adds the try to the history, and returns it.
+func (s *session) trySettling(req request, began moment, d *delivery, in intent) *settlement {
+	st := &settlement{intent: in, began: began}
+	entry := api.Settlement{Token: d.Token, Result: in.result, Scope: in.scope, Pause: in.pause}
+	if in.delayed {
+		entry.Delay = in.delay.String()
+	}
+	if in.output {
+		s.locked(func() {
+			s.outputs++
+			st.sentOutput = fmt.Sprint(s.outputs)
+		})
+		entry.Output = api.JSON(st.sentOutput)
+	}
+	req.method, req.path, req.body = http.MethodPost, "/v1/settle", encode([]api.Settlement{entry})
+	var body []byte
+	st.call, body, st.receivedBy = s.sendWithReceipt(req)
+	if answer, _ := decode[api.SettleResponse](st.call, body); len(answer.Results) == 1 {
+		st.answer = answer.Results[0].Status
+		st.summarise([]string{string(st.answer)})
+	}
+	if st.answer == api.StatusUnavailable {
+		st.outcome = unknown
+	}
+	s.record(st.call, func(*history) { d.settlements = append(d.settlements, st) })
+	return st
 }
 
 // expiresSoon reports whether the delivered job's TTL ends during the run. It returns false if the job might be a

@@ -17,6 +17,8 @@
 // has a reason (reasons.go), and that everything drains. Finally, one tenant keeps publishing, and must not starve another
 // (turns.go).
 //
+// One operation is a worker that asks to prefetch a backlog (prefetch.go). It gives waiting jobs back, or is killed with them.
+//
 // Most plans add network latency between the agents and NATS, because agents behave differently when their leader is
 // far away.
 //

@@ -2,6 +2,7 @@ package checker
 
 import (
 	"math"
+	"net/http"
 	"slices"
 	"time"
 
@@ -48,7 +49,8 @@ type call struct {
 	status  int           // the HTTP status, or 0 if there was no response
 	code    api.Code      // the error code, if the call failed
 	outcome outcome
-	text    string // the call's description in the trace
+	header  http.Header // of the response
+	text    string      // the call's description in the trace
 }
 
 // effect returns the period in which the call can have taken effect. The period has no end if the outcome is unknown.
@@ -79,6 +81,7 @@ type publish struct {
 type pull struct {
 	*call
 	lease      time.Duration
+	handlers   int                   // of a worker that asks to prefetch; otherwise 0
 	failed     map[string]api.Status // of the acks that came with the pull and did not succeed, by token
 	deliveries []*delivery
 	// taken is the period in which the leader can have handed out the deliveries. It can begin before the pull, because

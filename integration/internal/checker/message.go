@@ -66,9 +66,14 @@ func drawStyle(t *rapid.T, queue definition) *messageStyle {
 	}
 }
 
-func (s *messageStyle) drawMessage(t *rapid.T) message {
+// drawPlainMessage generates a message that has only a tenant and a level.
+func (s *messageStyle) drawPlainMessage(t *rapid.T) message {
 	s.messageCount++
-	m := message{name: fmt.Sprint("m", s.messageCount), key: oneOf(t, s.keys...), level: oneOf(t, 0, 1, 2) % s.queue.levels}
+	return message{name: fmt.Sprint("m", s.messageCount), key: oneOf(t, s.keys...), level: oneOf(t, 0, 1, 2) % s.queue.levels}
+}
+
+func (s *messageStyle) drawMessage(t *rapid.T) message {
+	m := s.drawPlainMessage(t)
 	if !oneIn(t, s.noIDOneIn) {
 		// The suffix changes the ids from time to time. Otherwise all later publishes would be duplicates.
 		m.id = fmt.Sprint(oneOf(t, s.ids...), s.idGeneration)

@@ -55,7 +55,7 @@ type stepAction struct {
 	run   action
 }
 
-// DrawForRelease is like [Draw], for agents of 1.4.0. Their rings give one tenant only half of max_messages.
+// DrawForRelease is like [Draw], for a fleet with agents of 1.4.0. Their rings give one tenant only half of max_messages.
 func DrawForRelease(seed int) Plan {
 	p := Draw(seed)
 	for i := range p.scripts {
@@ -93,6 +93,7 @@ func (p Plan) Settings() string {
 	for _, s := range p.scripts {
 		fmt.Fprintf(&queues, "  - %s\n", s.queue)
 		fmt.Fprintf(&capsules, "  - {name: %s, queues: [%[1]s], concurrency: 1000, lease: %s}\n", s.queue.name, longDuration)
+		fmt.Fprintf(&capsules, "  - {name: %s, queues: [%s]}\n", s.queue.prefetchCapsule(), s.queue.name)
 	}
 	events := ""
 	if p.FillsNATS() {

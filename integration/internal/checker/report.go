@@ -14,6 +14,8 @@ type Report struct {
 	Queue, Trace string
 	// Jobs and Deliveries count the jobs of the script that were checked, and their deliveries.
 	Jobs, Deliveries int
+	// Invitations counts the responses that have invited a worker to prefetch.
+	Invitations int
 	// Violations holds the first violation of each promise, in time order.
 	Violations []Violation
 }
@@ -29,6 +31,7 @@ func (s *session) report() (r Report) {
 			r.Jobs++
 			r.Deliveries += len(j.deliveries)
 		}
+		r.Invitations = len(filter(o.pulls, func(p *pull) bool { return p.invitation().Invites() }))
 		findings := append(o.applyRules(), s.findings...)
 		slices.SortStableFunc(findings, func(a, b finding) int { return cmp.Compare(a.at, b.at) })
 		for _, f := range findings {

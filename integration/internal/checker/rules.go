@@ -48,6 +48,7 @@ const (
 	promiseOwnSteps      = "a job gets only its own steps"
 	promiseStepsEnd      = "a settled delivery cannot use steps"
 	promisePaysOnce      = "an attempt pays once, however often it pauses"
+	promiseInvitation    = "a worker is invited to prefetch only where that uses up no limit"
 	promiseReason        = "every wait has a reason"
 	promiseRecovery      = "work resumes after a fault"
 )
@@ -96,6 +97,7 @@ var queueRules = []func(*oracle){
 	(*oracle).checkPauses,
 	(*oracle).checkPlans,
 	(*oracle).checkPayments,
+	(*oracle).checkInvitations,
 	(*oracle).checkReads,
 }
 

@@ -434,6 +434,11 @@ var ruleCases = []struct {
 		first.lostAt, first.announced = s.now, true
 		s.deliver(p, 2).MaxAttempts = either(legal, 4, 3)
 	}},
+	{"a worker is invited to prefetch despite a limit", promiseInvitation, func(s *historyBuilder, legal bool) {
+		s.queue.inFlight = either(legal, 0, 3)
+		p := s.deliver(s.publish(message{}), 1).pull
+		p.handlers, p.header = 1, http.Header{api.HeaderPrefetch: {string(api.PrefetchAll)}}
+	}},
 	{"a nack is excused", promiseExcused, func(s *historyBuilder, legal bool) {
 		s.queue.maxAttempts = 3
 		p := s.publish(message{})

@@ -25,6 +25,7 @@ type request struct {
 	admin   bool
 	method  string
 	path    string
+	capsule string // of a pull; "" is the queue's usual one
 	headers map[string]string
 	body    string
 	wait    time.Duration
@@ -55,12 +56,12 @@ func (r *run) socketClient(agent int, admin bool) *http.Client {
 func (r *run) send(req request) (*call, []byte) {
 	c := &call{agent: req.agent, wait: req.wait}
 	c.from = r.now()
-	status, body, err := r.roundTrip(req)
+	status, header, body, err := r.roundTrip(req)
 	if errors.Is(err, errDown) && !req.pinned {
 		req.agent, req.pinned = 1-req.agent, true
 		return r.send(req)
 	}
-	c.to, c.status = r.now(), status
+	c.to, c.status, c.header = r.now(), status, header
 	answer := fmt.Sprint(status, " ", string(bytes.TrimSpace(body)))
 	var failure api.ErrorBody
 	switch {
@@ -98,7 +99,7 @@ func (r *run) sendWithReceipt(req request) (c *call, body []byte, receivedBy mom
 				return
 			case <-time.After(gap):
 			}
-			if _, _, err := r.roundTrip(request{agent: req.agent, method: http.MethodGet, path: "/v1/nothing"}); err != nil {
+			if _, _, _, err := r.roundTrip(request{agent: req.agent, method: http.MethodGet, path: "/v1/nothing"}); err != nil {
 				return
 			}
 		}
@@ -121,7 +122,7 @@ func (c *call) fail(code api.Code) {
 	}
 }
 
-func (r *run) roundTrip(req request) (status int, body []byte, err error) {
+func (r *run) roundTrip(req request) (status int, header http.Header, body []byte, err error) {
 	ctx, cancel := context.WithTimeout(r.ctx, req.wait+2*progressTimeout)
 	defer cancel()
 	if req.written != nil {
@@ -129,7 +130,7 @@ func (r *run) roundTrip(req request) (status int, body []byte, err error) {
 	}
 	out, err := http.NewRequestWithContext(ctx, req.method, "http://agent"+req.path, strings.NewReader(req.body))
 	if err != nil {
-		return 0, nil, err
+		return 0, nil, nil, err
 	}
 	for name, value := range req.headers {
 		if value != "" {
@@ -142,11 +143,11 @@ func (r *run) roundTrip(req request) (status int, body []byte, err error) {
 	}
 	answer, err := client.Do(out)
 	if err != nil {
-		return 0, nil, err
+		return 0, nil, nil, err
 	}
 	defer func() { _ = answer.Body.Close() }()
 	body, err = io.ReadAll(answer.Body)
-	return answer.StatusCode, body, err
+	return answer.StatusCode, answer.Header, body, err
 }
 
 func (req request) String() string {
