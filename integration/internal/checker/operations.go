@@ -34,7 +34,7 @@ var operations = []operation{
 	{name: "settle", weight: 5, always: true, draw: drawSettle},
 	{name: "pull and settle", weight: 5, always: true, draw: drawWork},
 	{name: "ack with the next pull", weight: 4, always: true, draw: drawCycle},
-	{name: "prefetch a backlog", weight: 1, draw: drawPrefetch},
+	prefetchOperation,
 	{name: "run a job with steps", weight: 6, draw: drawResumableRun},
 	{name: "store or read steps", weight: 3, draw: drawStepCall},
 	{name: "ack again", weight: 2, draw: drawAckAgain},

@@ -104,9 +104,14 @@ func (p Plan) Settings() string {
 
 func drawScript(t *rapid.T, name string) script {
 	s := script{queue: drawDefinition(t, name), drill: drawDrill(t)}
-	s.queue.pressure, s.pipelines = drawPressure(t, s.queue), drawPipelines(t, s.queue)
-	style := drawStyle(t, s.queue)
+	s.queue.pressure = drawPressure(t, s.queue)
 	choices := drawMix(t)
+	if oneIn(t, 6) { // few random queues have none of the limits that rule out prefetch
+		s.queue.removePrefetchObstacles()
+		choices = append(choices, slices.Repeat([]operation{prefetchOperation}, len(choices)/15)...)
+	}
+	s.pipelines = drawPipelines(t, s.queue)
+	style := drawStyle(t, s.queue)
 	faults := oneOf(t, 0, 1, 1, 2)
 	length := oneOf(t, 30, 45, 60)
 	for i := range length {

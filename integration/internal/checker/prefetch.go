@@ -30,6 +30,15 @@ func (d definition) allowsPrefetch() bool {
 	return !d.ordered && !d.plans && d.inFlight+d.perKey+d.rate == 0 && (d.maxAttempts == 0 || d.maxAttempts >= protectedAttempts)
 }
 
+func (d *definition) removePrefetchObstacles() {
+	d.ordered, d.plans, d.inFlight, d.headroom, d.perKey, d.rate, d.planRate = false, false, 0, 0, 0, 0, 0
+	if !d.allowsPrefetch() {
+		d.maxAttempts = protectedAttempts
+	}
+}
+
+var prefetchOperation = operation{name: "prefetch a backlog", weight: 1, draw: drawPrefetch}
+
 // drawPrefetch generates a backlog, and a worker that asks to prefetch it.
 func drawPrefetch(t *rapid.T, st *messageStyle) action {
 	w := prefetcher{agent: drawAgent(t), handlers: oneOf(t, 1, minHandlersToKeepOne), isKilled: oneIn(t, 4)}
