@@ -163,6 +163,23 @@ func TestMissingJobHistoryStopsNothing(t *testing.T) {
 	})
 }
 
+func TestALookupByIDFindsAJobThatAFailingHistoryLacks(t *testing.T) {
+	harness.Virtually(t, func(t *testing.T) {
+		q := harness.StartTracked(t, "history: 1h, limits: {max_messages: 1}")
+		a, config := q.Member, historyStream(q).Config
+		a.Submit("order")
+		held := a.App("q").Hold(1)
+		config.MaxMsgSize = 1
+		if _, err := q.JetStream().UpdateStream(t.Context(), config); err != nil {
+			t.Fatal(err)
+		}
+		harness.Equal(t, "the ack", a.SettleOne(held[0], api.Settlement{Result: api.Ack}), api.StatusOK)
+		a.Submit("next") // it fits only once the first job's message is removed
+		harness.Eventually(t, "the history fails", harness.Timeout, func() bool { return a.HasWarning("history cannot be written") })
+		harness.Equal(t, "the lookup", a.States("id=order"), "order:done")
+	})
+}
+
 // The leader is killed several times while acks are under way.
 func TestJobOutputsSurviveTheLeader(t *testing.T) {
 	harness.Slow(t)

@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/fairlead/fairlead/internal/core/history"
 	"github.com/fairlead/fairlead/internal/core/jobindex"
 	"github.com/fairlead/fairlead/internal/records/follow"
 	"github.com/fairlead/fairlead/internal/records/idkeeper"
@@ -21,15 +22,11 @@ func (s *search) pageOfID() (page, error) {
 		if !s.needsSource(from) || (s.Cancel || s.Unfinished) && from > fromQueue {
 			continue
 		}
-		if err := s.syncSource(from, nil); err != nil {
-			return page{}, err
-		}
-		add := func(found []idkeeper.Place) { refs = s.trimToPage(appendRefsOfID(refs, from, found)) }
 		var err error
 		if from == fromHistory {
-			err = follow.Walk(s.loop, s.history.Epoch, s.stepHistoryByID, func(found []ref) { refs = s.trimToPage(append(refs, found...)) })
-		} else {
-			err = s.index.PlacesOfID(idkeeper.Source(from), s.Key, s.ID, add)
+			err = s.searchHistoryByID(func(found []ref) { refs = s.trimToPage(append(refs, found...)) })
+		} else if err = s.syncSource(from, nil); err == nil {
+			err = s.index.PlacesOfID(idkeeper.Source(from), s.Key, s.ID, func(found []idkeeper.Place) { refs = s.trimToPage(appendRefsOfID(refs, from, found)) })
 		}
 		if err != nil {
 			return page{}, err
@@ -77,6 +74,39 @@ func refOfID(from source, p idkeeper.Place, rank uint64) ref {
 		at.Pos = p.Pos
 	}
 	return ref{Place: p, source: from, at: at}
+}
+
+// searchHistoryByID passes the locations of the ended jobs that might have the query's id to add. It includes the jobs that
+// a failing history has not stored yet, because their messages may have left the queue.
+func (s *search) searchHistoryByID(add func([]ref)) error {
+	var unwritten []ref
+	if err := s.awaitStoredOr(func() { unwritten = s.unwrittenOfID() }); err != nil {
+		return err
+	}
+	if err := s.syncCatalog(); err != nil {
+		return err
+	}
+	if err := follow.Walk(s.loop, s.history.Epoch, s.stepHistoryByID, add); err != nil {
+		return err
+	}
+	add(unwritten)
+	return nil
+}
+
+// unwrittenOfID returns the ended jobs with the query's id whose entries are still in the recorder's buffer. It must run on
+// the leader's event loop. It omits jobs that ended while they were delayed: without a sequence, one that is stored a moment
+// later would be listed twice.
+func (s *search) unwrittenOfID() (refs []ref) {
+	for _, entries := range [][]history.Entry{s.recorder.retried, s.recorder.pending} {
+		for i := range entries {
+			if e := &entries[i]; e.ID == s.ID && e.Seq != 0 && e.State.Ended() {
+				r := refOfID(fromHistory, idkeeper.Place{Seq: e.Seq}, e.Seq)
+				r.unwritten = new(e.Job)
+				refs = append(refs, r)
+			}
+		}
+	}
+	return refs
 }
 
 // stepHistoryByID searches the next part of the history's index, and advances the cursor w. It returns the locations of

@@ -42,7 +42,8 @@ type recorder struct {
 	pending []history.Entry // entries that wait for the next write
 	// inFlight receives the entries that the current write fails to store. It is nil if no write is in flight.
 	inFlight chan []history.Entry
-	size     int // estimated bytes of all unwritten entries
+	retried  []history.Entry // a copy of the current write's entries, if the previous write has failed
+	size     int             // estimated bytes of all unwritten entries
 	recorded uint64
 	written  uint64
 	gate     history.Gate
@@ -207,6 +208,9 @@ func (t *Tracker) flush() {
 	r.pending = make([]history.Entry, 0, min(len(entries), maxPreallocated))
 	flight := make(chan []history.Entry, 1)
 	r.writing, r.inFlight = true, flight
+	if r.failure != nil {
+		r.retried = slices.Clone(entries)
+	}
 	write := t.write
 	if t.needsTrim(&def, size) && !entries[0].Restored {
 		write = t.writeWithTrims
@@ -215,7 +219,7 @@ func (t *Tracker) flush() {
 		n, err := write(t.loop.Ctx, &def, entries)
 		flight <- entries[n:]
 		t.loop.Post(func() {
-			r.inFlight = nil
+			r.inFlight, r.retried = nil, nil
 			r.written += uint64(n)
 			r.size -= size
 			t.finishWrite(entries[n:], err)

@@ -7,6 +7,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/config"
 	"github.com/fairlead/fairlead/internal/core/history"
 	"github.com/fairlead/fairlead/internal/records/follow"
@@ -38,6 +39,8 @@ type ref struct {
 	idkeeper.Place
 	source source
 	at     Cursor
+	// unwritten is the job itself, if its entry waits for a failing history.
+	unwritten *api.Job
 }
 
 // page holds the job locations to read for one result. next is the cursor at which the search continues, or nil if this
@@ -209,13 +212,18 @@ func (s *search) finalize(f *Found, at Cursor) int {
 
 // awaitStored blocks until the journal and the history have stored all decisions made so far. It returns
 // [follow.ErrAskAgain] if the history is too slow. It does not wait for a history that is failing.
-func (s *search) awaitStored() error {
+func (s *search) awaitStored() error { return s.awaitStoredOr(func() {}) }
+
+// awaitStoredOr is like awaitStored. If the history is failing, it calls ifFailing on the leader's event loop.
+func (s *search) awaitStoredOr(ifFailing func()) error {
 	pending := false
 	err := s.loop.Await(func(done func()) {
 		mark := s.recorder.recorded
 		s.term.Commit(func() {
 			s.whenWritten(mark, func(written bool) {
-				pending = !written && s.recorder.failure == nil
+				if pending = !written && s.recorder.failure == nil; !written && !pending {
+					ifFailing()
+				}
 				done()
 			})
 		})

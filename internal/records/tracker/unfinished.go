@@ -18,6 +18,8 @@ func (s *search) read(r ref) (*Found, error) {
 	var job *api.Job
 	var err error
 	switch {
+	case r.unwritten != nil:
+		job = r.unwritten
 	case r.source == fromDelayed:
 		return s.readDelayed(r.Pos)
 	case r.source == fromQueue:
