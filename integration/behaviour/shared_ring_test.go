@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/integration/internal/harness"
@@ -117,6 +118,37 @@ func TestARingIsWholeWhileItsDeadLettersHaveRoom(t *testing.T) {
 		a.MustRun("dead", "purge", "jobs", "--yes")
 		harness.Equal(t, "the jobs after a purge", capacity(), 10)
 	})
+}
+
+// The backlog is far larger than the dead letters. In 1.4.0 the busy tenant held 20 jobs, and the quiet one got ten.
+func TestABacklogThatBeginsToFailLeavesHalfOfItsRing(t *testing.T) {
+	for _, letters := range []string{"{overflow: ring}", "{overflow: wait}", "{overflow: ring, evicted: true}"} {
+		for name, failures := range map[string]int{"some fail": 3, "all fail": 40} {
+			harness.RunVirtually(t, letters+", "+name, func(t *testing.T) {
+				a := startJobsQueue(t, "fair_share: {storage: true}, dead_letters: "+letters+
+					", storage: {dead_letter_bytes: 1MiB}, limits: {max_messages: 40, overflow: ring}").At(1)
+				for range 40 {
+					a.Publish("jobs", strings.Repeat("x", 100_000), api.HeaderKey, "busy")
+				}
+				app, failed := a.App("main"), 0
+				for ; failed < failures; failed++ {
+					next := app.Pull(1, time.Second)
+					if len(next) == 0 {
+						break
+					}
+					a.SettleOne(next[0], api.Settlement{Result: api.Reject})
+				}
+				for range 10 {
+					a.Publish("jobs", "q", api.HeaderKey, "quiet")
+				}
+				harness.Equal(t, "the quiet tenant's jobs", strings.Count(listWaiting(a), "q"), 10)
+				harness.Eventually(t, "each failed job is a dead letter, or waits to become one", harness.Timeout, func() bool {
+					q := a.Queue("jobs")
+					return int(q.Dead)+q.FailedWaiting >= failed
+				})
+			})
+		}
+	}
 }
 
 func TestEvictedJobsThatWaitDoNotLockOtherTenantsOut(t *testing.T) {

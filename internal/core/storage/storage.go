@@ -42,10 +42,12 @@ func PublishLimit(shared, continuesWork bool) Pressure {
 }
 
 // HoldsWholeRing reports whether one tenant may use all of the queue's max_messages, because the leader takes the room back by
-// evicting. It evicts nothing for the jobs that NATS copies into a queue, so such a queue keeps its shares. See also
-// [Store.RingBytes].
+// evicting. It evicts nothing for the jobs that NATS copies into a queue, so such a queue keeps its shares. So does one
+// whose evicted jobs may have to stay until the dead letters have room. See also [Store.RingBytes].
 func HoldsWholeRing(q *config.Queue) bool {
-	return q.FairShare.Storage && q.Limits.Overflow == config.OverflowRing && q.Limits.MaxMessages > 0 && len(q.Subscribe)+len(q.Sources) == 0
+	dead := &q.DeadLetters
+	evictedMayStay := dead.Enabled && dead.Evicted && dead.Overflow != config.OverflowRing && q.Storage.DeadLetterBytes > 0
+	return !evictedMayStay && q.FairShare.Storage && q.Limits.Overflow == config.OverflowRing && q.Limits.MaxMessages > 0 && len(q.Subscribe)+len(q.Sources) == 0
 }
 
 // RingBytes returns how many bytes of failed jobs the dead letters s can certainly take from a ring that one tenant has filled.
