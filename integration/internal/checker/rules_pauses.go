@@ -28,9 +28,12 @@ func (j *job) mayBeInterrupted(t moment) bool {
 	})
 }
 
-// unstartedReturns returns the settlements that may have given the job back before it started.
+// unstartedReturns returns the settlements that may have given the job back before it started. A job that was
+// cancelled meanwhile has not started either, and so is refunded too.
 func (d *delivery) unstartedReturns() []*settlement {
-	return filter(d.settlements, func(s *settlement) bool { return s.result == api.Unstarted && s.mayHaveApplied() })
+	return filter(d.settlements, func(s *settlement) bool {
+		return s.result == api.Unstarted && (s.mayHaveApplied() || s.answer == api.StatusCancelled)
+	})
 }
 
 // confirmedPause returns the settlement that has certainly paused the delivery, or nil.
