@@ -106,15 +106,17 @@ func TestARingIsWholeWhileItsDeadLettersHaveRoom(t *testing.T) {
 		}
 		capacity := func() uint64 {
 			for range 12 {
-				a.Publish("jobs", "x")
+				a.Publish("jobs", strings.Repeat("x", 50_000))
 			}
 			defer a.MustRun("purge", "jobs", "--yes")
 			return a.Queue("jobs").Waiting
 		}
 		failOne()
-		harness.Equal(t, "the jobs beside a fifth of the dead letters", capacity(), 10)
+		harness.Equal(t, "the jobs while six more dead letters fit", capacity(), 10)
 		failOne()
-		harness.Equal(t, "the jobs beside two fifths", capacity(), 5)
+		harness.Equal(t, "the jobs while two more fit", capacity(), 7)
+		failOne()
+		harness.Equal(t, "the jobs while none fits", capacity(), 5)
 		a.MustRun("dead", "purge", "jobs", "--yes")
 		harness.Equal(t, "the jobs after a purge", capacity(), 10)
 	})
@@ -149,6 +151,25 @@ func TestABacklogThatBeginsToFailLeavesHalfOfItsRing(t *testing.T) {
 			})
 		}
 	}
+}
+
+func TestFullDeadLettersCostARingNoFollowUps(t *testing.T) {
+	harness.Virtually(t, func(t *testing.T) {
+		a := startJobsQueue(t, "fair_share: {storage: true}, storage: {dead_letter_bytes: 1MiB}, limits: {max_messages: 10, overflow: ring}").At(1)
+		app := a.App("main")
+		a.Publish("jobs", strings.Repeat("x", 600_000), api.HeaderKey, "a")
+		a.SettleOne(app.Hold(1)[0], api.Settlement{Result: api.Reject})
+		a.Publish("jobs", "parent", api.HeaderKey, "a")
+		parent := app.Hold(1)[0]
+		for range 7 {
+			a.Publish("jobs", "f", api.HeaderKey, "a", api.HeaderDelivery, parent.Token)
+		}
+		a.SettleOne(parent, api.Settlement{Result: api.Reject})
+		for range 2 {
+			a.Publish("jobs", "q", api.HeaderKey, "quiet")
+		}
+		harness.Equal(t, "the follow-ups", strings.Count(listWaiting(a), "f"), 7)
+	})
 }
 
 func TestEvictedJobsThatWaitDoNotLockOtherTenantsOut(t *testing.T) {

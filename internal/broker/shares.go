@@ -89,8 +89,8 @@ func (s *Shares) Holdings(ctx context.Context, q *config.Queue, key string) (all
 			continue
 		}
 		if h, err := s.meters[store].Holding(ctx, store, token); err == nil {
-			if store == api.StoreJobs && storage.HoldsWholeRing(q) && s.meters[store].RingBytes(ctx) > 0 {
-				h.AtShare = storage.Store{Used: h.Used, Limit: h.Limit}.WithoutCount().PressureOf(h.Held) >= storage.AtShare
+			if store == api.StoreJobs && storage.HoldsWholeRing(q) {
+				h.AtShare = storage.Store{Used: h.Used, Limit: h.Limit}.AsRing(s.meters[store].DeadLetters(ctx)).PressureOf(h.Held) >= storage.AtShare
 			}
 			all = append(all, h)
 		} else if !errors.Is(err, wire.ErrStreamMissing) {

@@ -146,9 +146,6 @@ func (l *leader) handleDeadLetterResult(seq uint64, err error) {
 	if err != nil {
 		l.dead.setAside(key, seq)
 		l.notifyFinishWaiters(seq, err)
-		if lacksRoom(err) {
-			l.trimRing(l.q.State().Back[seq].Line)
-		}
 		l.moveDeadLetters()
 		return
 	}

@@ -88,17 +88,6 @@ func (l *leader) freeCapacity() {
 	}
 }
 
-// trimRing is called when a failed job on the given subject has to stay in the queue. It evicts the waiting jobs that the
-// job's tenant holds beyond half of a ring. If those failed too, they would leave other tenants no room.
-func (l *leader) trimRing(line string) {
-	isBusy := len(l.capacityRequests) > 0 || l.evicting // the job's write is tried again
-	if !isBusy && l.q.BeyondHalf(queue.AddressOf(l.q.Definition(), line).Key) > 0 {
-		room := Room{Line: line, SameLine: true, SameKey: true, Trims: true, Evict: true}
-		l.capacityRequests = append(l.capacityRequests, &capacityRequest{Room: room, reply: func(*Answer) {}})
-		l.freeCapacity()
-	}
-}
-
 // isCaughtUpFor reports whether the leader knows every message that was in the stream at its first call for r. An unknown
 // message might be evictable, or make its tenant the largest. If the result is false, leader.freeCapacity is scheduled to
 // run again.

@@ -236,12 +236,6 @@ var weathers = []struct {
 		}
 	}},
 	{"full before anybody leads", func(w *faultProfile) { w.room, w.backlog, w.loss, w.late, w.only = 12, true, 0, 0, "none" }},
-	{"shared ring, deadLettersFull", func(w *faultProfile) {
-		w.ring, w.slow, w.nack, w.messages, w.deadLettersFull = 16, 0.3, 0.7, 3, 0.9
-		w.alsoDefine(func(def *config.Queue) { // a tenant soon holds over half of this limit
-			def.FairShare.Storage, def.Limits.MaxMessages, def.Limits.Overflow = true, 4, config.OverflowRing
-		})
-	}},
 	{"prefetch", prefetching},
 	{"prefetch, calm", func(w *faultProfile) { calm(w); prefetching(w); w.slow, w.calm = 0.05, false }},
 	{"prefetch, crashes", func(w *faultProfile) { prefetching(w); w.only, w.orphans, w.records = "crash", 0.7, true }},

@@ -341,9 +341,6 @@ func (a *simAgent) DeadLetter(m *queue.Message, _ journal.Returned, _ bool, done
 	f := m.Content.(*jobRecord)
 	call(a, func(v *simServer) (bool, error) {
 		if v.s.p(v.s.w.deadLettersFull) {
-			if v.s.w.ring > 0 { // only a lack of room makes a ring evict
-				return false, ErrDeadLettersFull
-			}
 			return false, errGraves
 		}
 		if v.dead[m.Seq] != f {

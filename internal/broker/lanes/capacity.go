@@ -34,7 +34,7 @@ type CapacityRequest struct {
 	SameSubject     bool   // only removing messages on that subject helps
 	SameTenant      bool   // removing any messages of that subject's tenant helps; SameSubject is set too
 	Evict           bool   // waiting jobs may be evicted
-	Reclaims        bool   // see [Rules]; with SameTenant, only the limit on messages has caused the refusal
+	Reclaims        bool   // see [Rules]
 	// Subjects has the subject of each write, if there are several and tenants share the stream. The leader may then make
 	// room for only the first few.
 	Subjects []string
@@ -289,7 +289,6 @@ func (p *Path) requestCapacity(batch []*write) CapacityResult {
 		s.SameSubject = true
 	case wire.FullShare:
 		s.SameSubject, s.SameTenant, s.Messages = true, true, int(min(p.Meter.Excess(first.ticket.lane), maxExcess))
-		s.Reclaims = first.full.ByCount
 	}
 	return p.AskLeader(s)
 }

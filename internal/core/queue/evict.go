@@ -23,11 +23,8 @@ type Newcomer struct {
 	// Lines has the subject of each message, if there are several. A leader may make room for only the first few.
 	Lines []string `json:"lines,omitempty"`
 	// Reclaims is for a message that may evict only where [storage.HoldsWholeRing], and only from another tenant that is
-	// beyond its share. With SameKey, it says that max_messages alone has brought the tenant to its share. Another tenant
-	// that holds over half of the ring then loses jobs first.
+	// beyond its share.
 	Reclaims bool `json:"reclaims,omitempty"`
-	// Trims is the leader's own request, with SameKey, to evict what [Queue.BeyondHalf] counts for the tenant.
-	Trims bool `json:"-"`
 }
 
 // Verdict is the result of searching for jobs to evict from a full queue.
@@ -72,14 +69,6 @@ func (q *Queue) chooseVictims(n Newcomer) ([]*Message, Verdict) {
 		return q.evictShared(n)
 	}
 	at := AddressOf(&q.def, n.Line)
-	if n.Trims {
-		return q.evictBeyondHalf(at.Key)
-	}
-	if n.SameKey && n.Reclaims {
-		if victims, verdict := q.evictFromLargestOther(at.Key); verdict != AllInHand {
-			return victims, verdict
-		}
-	}
 	if n.SameLine {
 		q.unpool(at.Key)
 	}

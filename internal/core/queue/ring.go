@@ -5,19 +5,11 @@ import (
 	"slices"
 
 	"github.com/fairlead/fairlead/internal/core/jobs"
-	"github.com/fairlead/fairlead/internal/core/storage"
 )
 
 // With fair_share.storage, a ring that has reached max_messages makes room at the expense of its largest tenant, the lowest
 // level first. A job evicts a higher level only from another tenant that is beyond its share, which is an equal part of
 // max_messages. Otherwise a flood of urgent jobs would lock all other tenants out.
-//
-// Tenants share the ring like any other store once the dead letters fill up; see [storage.Store.RingBytes]. A tenant may hold
-// over half of it by then. It loses the rest of its waiting jobs when another tenant needs the room, or when its failed jobs
-// begin to stay in the ring.
-
-// maxBeyondHalf limits how many of those jobs are evicted at once.
-const maxBeyondHalf = 1024
 
 // ringPlan chooses whose jobs a full ring evicts for a series of new jobs. Each choice counts the earlier ones as made.
 type ringPlan struct {
@@ -107,38 +99,6 @@ func (q *Queue) evictWithoutLarger(plan *ringPlan, n Newcomer, lines []string) (
 		verdict = Victims
 	}
 	return e.victims, verdict
-}
-
-// BeyondHalf returns how many jobs the tenant must lose to hold only half of a ring that it may have filled.
-func (q *Queue) BeyondHalf(key string) int {
-	if !storage.HoldsWholeRing(&q.def) || q.tenants[key] == nil {
-		return 0
-	}
-	q.recount()
-	size := int(q.tenants[key].rankIn(sizeRanking).score)
-	return min(max(size-int(q.def.Limits.MaxMessages+1)/2, 0), maxBeyondHalf)
-}
-
-// evictFromLargestOther is like evictBeyondHalf for the largest tenant, unless that is the spared one.
-func (q *Queue) evictFromLargestOther(spared string) ([]*Message, Verdict) {
-	q.recount()
-	if largest := q.totals.bySize.top(1); len(largest) > 0 && largest[0].key != spared {
-		return q.evictBeyondHalf(largest[0].key)
-	}
-	return nil, AllInHand
-}
-
-// evictBeyondHalf chooses the waiting jobs that the tenant holds beyond half of the ring. The verdict is AllInHand if there
-// are none.
-func (q *Queue) evictBeyondHalf(key string) ([]*Message, Verdict) {
-	e := eviction{Messages: q.BeyondHalf(key), SameLine: true, SameKey: true, key: key}
-	if q.searchVictims(&e) == Unread {
-		return nil, Unread
-	}
-	if len(e.victims) == 0 {
-		return nil, AllInHand
-	}
-	return e.victims, Victims
 }
 
 func (q *Queue) newRingPlan(lines []string) *ringPlan {

@@ -42,24 +42,29 @@ func PublishLimit(shared, continuesWork bool) Pressure {
 }
 
 // HoldsWholeRing reports whether one tenant may use all of the queue's max_messages, because the leader takes the room back by
-// evicting. It evicts nothing for the jobs that NATS copies into a queue, so such a queue keeps its shares. So does one
-// whose evicted jobs may have to stay until the dead letters have room. See also [Store.RingBytes].
+// evicting. It evicts nothing for the jobs that NATS copies into a queue, so such a queue keeps its shares. See also
+// [Store.AsRing].
 func HoldsWholeRing(q *config.Queue) bool {
-	dead := &q.DeadLetters
-	evictedMayStay := dead.Enabled && dead.Evicted && dead.Overflow != config.OverflowRing && q.Storage.DeadLetterBytes > 0
-	return !evictedMayStay && q.FairShare.Storage && q.Limits.Overflow == config.OverflowRing && q.Limits.MaxMessages > 0 && len(q.Subscribe)+len(q.Sources) == 0
+	return q.FairShare.Storage && q.Limits.Overflow == config.OverflowRing && q.Limits.MaxMessages > 0 && len(q.Subscribe)+len(q.Sources) == 0
 }
 
-// RingBytes returns how many bytes of failed jobs the dead letters s can certainly take from a ring that one tenant has filled.
-// If it returns 0, tenants must share the ring like any other queue.
+// letterOverhead is about how many bytes a dead letter takes besides those of its job.
+const letterOverhead = 1 << 10
+
+// AsRing returns the ring s as its shares see it, given its dead letters.
 //
-// A ring cannot evict a failed job that waits to become a dead letter, so such jobs could lock other tenants out. None waits
-// before the dead letters are half full. Sharing begins at a quarter, so that the next quarter can leave the ring.
-func (s Store) RingBytes() int64 {
-	if quarter := (Store{Limit: s.Limit}).Free().Bytes / 4; s.Used.Bytes < quarter {
-		return quarter
+// A ring cannot evict a failed job that waits to become a dead letter, so such jobs could lock other tenants out. A tenant
+// may therefore exceed its usual share only by the jobs that the dead letters can certainly take. That is normally more than
+// the ring holds. AsRing counts twice that number as free, because a lone tenant gets half of what is free.
+func (s Store) AsRing(dead Store) Store {
+	if dead.Limit.Bytes <= 0 {
+		return s.WithoutCount()
 	}
-	return 0
+	if s.Limit.Count > 0 {
+		spare := max(dead.Limit.Bytes/2-dead.Used.Bytes, 0) // no tenant is at its share before that is used
+		s.Limit.Count += 2 * (spare / (s.Used.Bytes/max(s.Used.Count, 1) + letterOverhead))
+	}
+	return s
 }
 
 // A handler's first publishes are follow-ups, which continue its work. So does a modest fan-out; see

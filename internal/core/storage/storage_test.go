@@ -135,3 +135,16 @@ func TestARingSparesATenantThatHasFallenBelowTheAverage(t *testing.T) {
 	held := map[string]int64{"a": 100, "b": 100, "c": 100, "d": 100}
 	expect.Equal(t, "the dropped ones", store.Surplus(dead, held), []bool{true, false, true, false, true, false, true, false})
 }
+
+func TestALoneTenantExceedsHalfOfARingByWhatItsDeadLettersTake(t *testing.T) {
+	const jobBytes = 9 << 10 // a dead letter takes 10 KiB
+	for _, c := range []struct{ deadUsed, deadLimit, want int64 }{
+		{0, 0, 100}, {1 << 30, 0, 100}, {0, 1000 << 10, 100}, {0, 400 << 10, 70}, {150 << 10, 400 << 10, 55}, {200 << 10, 400 << 10, 50}, {400 << 10, 400 << 10, 50},
+	} {
+		dead, ring := Store{Used: api.Amount{Bytes: c.deadUsed}, Limit: api.Amount{Bytes: c.deadLimit}}, Store{Limit: api.Amount{Count: 100}}
+		for ring.Free().Count > 0 && ring.AsRing(dead).PressureOf(ring.Used) < AtShare {
+			ring.Used = sum(ring.Used, api.Amount{Count: 1, Bytes: jobBytes})
+		}
+		expect.Equal(t, fmt.Sprintf("the jobs beside %d of %d bytes", c.deadUsed, c.deadLimit), ring.Used.Count, c.want)
+	}
+}

@@ -115,28 +115,31 @@ func (m *Meter) pressureOf(held api.Amount, in storage.Store) storage.Pressure {
 	return in.PressureOf(held)
 }
 
-// RingBytes asks NATS about the dead letters, and returns their [storage.Store.RingBytes]. A stream of dead letters that does
-// not answer must not hold up publishes, so it counts as empty.
-func (m *Meter) RingBytes(ctx context.Context) int64 {
+// DeadLetters asks NATS for the state of the stream's dead letters. If they do not answer, that must not hold up publishes, so
+// they count as unlimited.
+func (m *Meter) DeadLetters(ctx context.Context) storage.Store {
 	ctx, cancel := context.WithTimeout(ctx, lookLife/2)
 	defer cancel()
 	v, _ := m.stream.DeadLetters.look(ctx, "")
-	return v.RingBytes()
+	return v.Store
 }
 
-// ringBytesIfWhole is like [Meter.RingBytes], but returns 0 without a request unless [Meter.HasWholeCount].
-func (m *Meter) ringBytesIfWhole(ctx context.Context) int64 {
+// deadLettersIfWhole is like [Meter.DeadLetters], but returns nil without a request unless [Meter.HasWholeCount].
+func (m *Meter) deadLettersIfWhole(ctx context.Context) *storage.Store {
 	if !m.wholeCount.Load() {
-		return 0
+		return nil
 	}
-	return m.RingBytes(ctx)
+	return new(m.DeadLetters(ctx))
 }
 
 // applyLocked takes the size of credits from a view, to whose use it first adds the copies that have yet to arrive.
-func (m *Meter) applyLocked(v *view, ringBytes int64, agents int) {
+func (m *Meter) applyLocked(v *view, dead *storage.Store, agents int) {
 	maxFree := int64(math.MaxInt64)
-	if ringBytes > 0 && m.wholeCount.Load() {
-		v.Store, maxFree = v.WithoutCount(), ringBytes // every job within a credit may fail
+	if dead != nil && m.wholeCount.Load() {
+		v.Store = v.AsRing(*dead)
+		if dead.Limit.Bytes > 0 { // the next jobs may be far larger than those in the ring
+			maxFree = dead.Limit.Bytes / 2
+		}
 	}
 	awaited := m.copies.update(v.last)
 	add(&v.Used, awaited.Count, awaited.Bytes)
@@ -149,11 +152,11 @@ func (m *Meter) applyLocked(v *view, ringBytes int64, agents int) {
 // renew replaces the credit that all tenants share.
 func (m *Meter) renew() {
 	v, err := m.look(context.Background(), "")
-	ringBytes, agents := m.ringBytesIfWhole(context.Background()), m.stream.Agents()
+	dead, agents := m.deadLettersIfWhole(context.Background()), m.stream.Agents()
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if err == nil { // otherwise the old size is granted again
-		m.applyLocked(&v, ringBytes, agents)
+		m.applyLocked(&v, dead, agents)
 	}
 	m.common, m.lookedAt = minus(m.grant, m.inFlight), time.Now()
 	close(m.renewal)
@@ -175,7 +178,7 @@ func (m *Meter) count(token string, t *tenant) {
 	m.looks <- struct{}{}
 	began := time.Now()
 	v, err := m.lookUnlessUnchanged(ctx, token, t)
-	ringBytes := m.ringBytesIfWhole(ctx)
+	dead := m.deadLettersIfWhole(ctx)
 	<-m.looks
 	agents := m.stream.Agents()
 	m.mu.Lock()
@@ -185,7 +188,7 @@ func (m *Meter) count(token string, t *tenant) {
 	if err != nil {
 		return
 	}
-	m.applyLocked(&v, ringBytes, agents)
+	m.applyLocked(&v, dead, agents)
 	t.awaitedCopies = min(t.awaitedCopies, m.copies.awaited.Count)
 	count, before := v.count+t.awaitedCopies, t.pressure
 	held := api.Amount{Count: count, Bytes: t.sizes.Estimate(count, v.Store)}

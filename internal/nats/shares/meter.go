@@ -233,7 +233,7 @@ func (m *Meter) Expire(token string) {
 // HasWholeCount reports whether one tenant may use the stream's whole limit on messages.
 func (m *Meter) HasWholeCount() bool { return m.wholeCount.Load() }
 
-// SetWholeCount says whether one tenant may use the stream's whole limit on messages, as long as the dead letters allow that.
+// SetWholeCount says whether one tenant may use the stream's whole limit on messages, as far as the dead letters allow that.
 // A change ends all credits.
 func (m *Meter) SetWholeCount(whole bool) {
 	if m.wholeCount.Swap(whole) == whole {
