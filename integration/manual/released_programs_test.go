@@ -29,6 +29,9 @@ func takeUpgradeSteps(p *page) {
 		if b.Lang == "sh" && strings.HasPrefix(p.Name, "docs/transactions.md") {
 			p.Blocks[i].Text = strings.ReplaceAll(b.Text, "run --dev", "run --dev --relay")
 		}
+		if strings.HasPrefix(p.Name, "docs/tutorial.md") { // a script edits the file from init, whose queue is now only a name
+			p.Blocks[i].Text = strings.ReplaceAll(b.Text, "s/name: default/name: reports/", "s/- default/- name: reports/")
+		}
 	}
 }
 
